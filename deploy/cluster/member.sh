@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs and starts the member of this machine. Run it as root; deploy.sh does that for you, after
-# it has checked the files. The steps that depend on the service manager are in service.sh.
+# Checks, installs and starts the member of this machine. Run it as root, or let deploy.sh do that
+# for you. The steps that depend on the service manager are in service.sh.
 #
 # In /etc/conclave, .next/ has the settings that wait for a restart, and .previous/ the last ones that
 # worked. The file "started" has a digest of those with which the member has become ready.
@@ -36,8 +36,8 @@ print_identity() {
   tr -d "\r \"'" <"$1" | grep -E '^ETCD_(NAME|INITIAL_CLUSTER_TOKEN)=' | sort
 }
 
-# Installs the files that need no restart, and puts the others into .next/.
-install_member() {
+# Refuses an incomplete folder, and a machine that has another member.
+prepare_member() {
   files='key.pem cert.pem ca.pem member.sh service.sh data.sh'
   if [ -e crl.pem ]; then files="$files crl.pem"; fi
   for file in $files $settings; do
@@ -53,6 +53,10 @@ install_member() {
   install -d -m 700 -o "$owner" -g "$owner" /var/lib/conclave
   install -d -m 700 -o "$owner" -g "$owner" /var/backups/conclave ||
     echo "Warning: make sure that the user $owner can write to /var/backups/conclave." >&2
+}
+
+# Installs the files that need no restart, and puts the others into .next/.
+install_member() {
   copy_files . $etc "$files"
   copy_files . $etc/.next "$settings"
 }
@@ -70,24 +74,76 @@ configure() {
   use_settings .next
 }
 
-# Installs the member without deploy.sh. It restarts no member.
-install_by_hand() {
-  for file in *.pem; do
-    grep -q -e '-----END' "$file" || fail "$file is not a complete PEM file. If the member has run, copy it back from $etc."
+# Makes the checks of deploy.sh, on a copy that the member's user or container can read.
+check_member() (
+  copy=$etc/.check
+  trap 'rm -rf $copy' EXIT
+  rm -rf $copy
+  copy_files . $copy "$files $settings"
+  [ ! -e $etc/crl.pem ] || cp -p $etc/crl.pem $copy/installed-crl.pem
+  compose_file=$copy/compose.yaml
+  run_as_member -c 'conclave deploy --check --dir "$0"' $copy </dev/null ||
+    fail "the check of $PWD has failed, so nothing was installed. It needs conclave 0.5 or newer, and ran on a copy in $copy."
+)
+
+# FILE NAME. Prints the value of a setting.
+print_setting() {
+  tr -d '\r' <"$1" | sed -n "s/^[[:space:]]*$2[[:space:]]*=[[:space:]]*//p" | tail -n 1 | sed "s/[[:space:]][[:space:]]*#.*//; s/[[:space:]]*$//; s/^[\"']//; s/[\"']$//"
+}
+
+# Keeps a member with an empty disk from founding a second cluster.
+mark_founded() {
+  sed -i -E "s/^([[:space:]]*$state[[:space:]]*=[[:space:]]*[\"']?)new/\1existing/" "$@"
+}
+
+# Waits for the log, which a member creates at its first start without the others.
+wait_for_log() {
+  data=$(print_setting $etc/conclave.env ETCD_DATA_DIR)
+  log=$(print_setting $etc/conclave.env ETCD_WAL_DIR)
+  for _ in $(seq 600); do
+    [ -z "$(find "${log:-${data:-/var/lib/conclave/data}/member}" -name '*-*.log' 2>/dev/null)" ] || return 0
+    sleep 0.1
   done
+  fail "the member has not created its data within a minute. Check its log, and run this script again: $state must not stay \"new\"."
+}
+
+# Installs the member without deploy.sh. It restarts no member that is ready.
+install_by_hand() {
+  state=ETCD_INITIAL_CLUSTER_STATE
+  prepare_member
+  check_member
+  was_ready=$(! is_service_ready || echo yes)
+  was_founded=$([ ! -e $etc/conclave.env ] || print_setting $etc/conclave.env $state)
   install_member
-  if ! is_installed conclave.env || ! is_installed "$service_file"; then
-    if is_service_ready; then echo "To use the changed settings, run: sh $etc/member.sh stop start wait"; fi
+  [ "$was_founded" != existing ] || mark_founded $etc/.next/conclave.env
+  if ! (cd $etc/.next && is_installed conclave.env && is_installed "$service_file"); then
+    [ -z "$was_ready" ] || echo "To use the changed settings, run: sh $etc/member.sh stop start wait"
     configure
   fi
   start_service
+  [ "$(print_setting $etc/conclave.env $state)" = new ] || return 0
+  wait_for_log
+  mark_founded $etc/conclave.env $etc/.next/conclave.env
+  mark_founded conclave.env 2>/dev/null || true
+  echo "The member has its data, so $state is now \"existing\". Set that in your other copies of its conclave.env too."
+  # A container keeps the variables with which it was created.
+  [ "$service_file" = compose.yaml ] || return 0
+  if [ -n "$was_ready" ]; then
+    echo "To use the changed settings, run: sh $etc/member.sh stop start wait"
+  else
+    stop_service
+    start_service
+  fi
 }
 
 [ "$(id -u)" = 0 ] || fail 'run this script as root.'
 [ $# -gt 0 ] || install_by_hand
 while [ $# -gt 0 ]; do
   case $1 in
-    install) install_member ;;
+    install)
+      prepare_member
+      install_member
+      ;;
     status)
       if is_service_ready; then
         echo ready

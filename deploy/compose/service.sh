@@ -4,7 +4,7 @@ owner=2379
 service_file=compose.yaml
 
 compose() {
-  docker compose --file /etc/conclave/compose.yaml "$@"
+  docker compose --file "${compose_file:-/etc/conclave/compose.yaml}" "$@"
 }
 
 prepare_service() {

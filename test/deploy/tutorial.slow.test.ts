@@ -61,6 +61,13 @@ const app = new Coordinator({ service: process.argv[2], releaseOn: 'exit', ttlSe
 console.log(await app.lock('a', { waitMs: 30_000 }).then(() => 'locked', (error) => error.code))
 if (!process.argv[3]) process.exit()`
 
+/** Writes rising numbers through the first two members, and prints each outcome. */
+const WRITER = `import { setTimeout } from 'node:timers/promises'
+import { connect } from 'conclave'
+const { kv } = connect({ endpoints: ['https://a:2379', 'https://b:2379'], timeoutMs: 30_000, retry: { attemptsMax: 1 } })
+for (let i = 0; ; await setTimeout(100))
+  await kv.put('conclave/config/orders/count', String(++i)).then(() => console.log('wrote', i), (error) => console.log('failed', error.message))`
+
 const readNumbers = (kind: string, ...programs: Background[]) =>
   programs.flatMap((program) =>
     [...program.output().matchAll(new RegExp(`^${kind} (\\d+)\n`, 'gm'))].map(([, n]) => Number(n)),
@@ -111,7 +118,7 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
     for (const code of readBlocks(tutorial, 'js'))
       writeFileSync(join(project, /^\/\/ (\S+)/.exec(code)![1]!), code)
     const [readme] = readBlocks(readFileSync('README.md', 'utf8'), 'js')
-    for (const [name, code] of Object.entries({ readme, load: LOAD, lock: LOCK }))
+    for (const [name, code] of Object.entries({ readme, load: LOAD, lock: LOCK, writer: WRITER }))
       writeFileSync(join(project, `${name}.mjs`), code!)
     ;[laptop, ...servers] = await createHosts(directory, prefix, ['a', 'b', 'c'])
     const tools = dirname(postgres!)
@@ -218,6 +225,39 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
       const renewed = await laptop.run(`cat conclave-cluster/members/${'abc'[i]}/cert.pem`)
       expect([served.includes(renewed), before[i]!.served.includes(renewed)]).toEqual([true, false])
     }
+  })
+
+  test('while a member is cut off, deploy.sh restarts no other, and no write fails', async () => {
+    const route = (verb: string) =>
+      servers[2]!.run(`for i in 2 3; do ip route ${verb} blackhole 10.57.0.$i; done`)
+    const readPids = () => Promise.all(servers.map((one) => one.run('cat /run/conclave.pid')))
+    const before = await readPids()
+    await route('add')
+    const put = `${AS_ROOT} conclave put --endpoints https://a:2379,https://b:2379 --command-timeout 30s`
+    await waitFor('a leader', () => laptop.run(`${put} count 0`).then(Boolean, () => false))
+    const writer = laptop.start(`${AS_ORDERS} writer.mjs`)
+    await waitForMore(writer, 'wrote', 1)
+    await laptop.run("sed -i 's/COUNT=24/COUNT=48/' conclave-cluster/members/*/conclave.env")
+    await expect(laptop.run('sh conclave-cluster/deploy.sh')).rejects.toThrow(
+      /stopped before restarting a.*c cannot serve requests/,
+    )
+    await waitForMore(writer, 'wrote', 1)
+    await writer.end('KILL')
+    expect(writer.output()).not.toContain('failed')
+    expect(await readPids()).toEqual(before)
+
+    await route('del')
+    await waitFor('the member', () =>
+      servers[2]!
+        .run("curl -fs --noproxy '*' http://127.0.0.1:2381/readyz")
+        .then(Boolean, () => false),
+    )
+    await laptop.run('sh conclave-cluster/deploy.sh')
+    expect((await readPids()).filter((pid) => before.includes(pid))).toEqual([])
+    const stored = await laptop.run(
+      `${AS_ROOT} conclave get conclave/config/orders/count --print-value-only`,
+    )
+    expect(Number(stored)).toBeGreaterThanOrEqual(readNumbers('wrote', writer).at(-1)!)
   })
 
   test('after all disks are lost, the last backup is restored: tokens rise, and no tick runs twice', async () => {

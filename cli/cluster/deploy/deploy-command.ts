@@ -16,9 +16,11 @@ import { describeBackup, listBackups } from './backup-choice.js'
 import { confirmRevocations } from './confirm-revocations.js'
 import { Kubernetes } from './kubernetes.js'
 import { Machines } from './machines.js'
+import { checkMemberFolder, isMemberFolder } from './member-folder.js'
 import { type Platform, withDataAccess } from './platform.js'
 import { restoreCluster, undoUnfinishedRestore } from './restore-cluster.js'
 import { failure, Shell } from './shell.js'
+import { confirmWorking } from './working-members.js'
 
 /** Flags of `deploy`. */
 export interface DeployFlags {
@@ -40,6 +42,10 @@ export async function deploy(
   hasEndpoints: boolean,
 ): Promise<number> {
   checkArguments(words, flags)
+  if (flags.check && isMemberFolder(flags.dir)) {
+    await withFileErrors(`read ${flags.dir}`, async () => checkMemberFolder(context, flags.dir))
+    return ExitCode.SUCCESS
+  }
   const folder = await ClusterFolder.open(flags.dir)
   await withFileErrors(`deploy ${folder.path}`, async () => {
     const [outdated] = listOutdatedScripts(folder)
@@ -71,6 +77,7 @@ export async function deploy(
         () => revoked && confirmRevocations(platform, revoked),
       )
       if (revoked) context.print(['All members refuse the revoked keys.'])
+      await confirmWorking(platform)
       context.print(['All members are ready.'])
     } finally {
       await release()

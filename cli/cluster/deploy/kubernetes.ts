@@ -20,8 +20,11 @@ import { assertKeepsRevocations } from './member-certificates.js'
 import type { MemberSettings } from './member-settings.js'
 import { type DataStep, formatNames, type Platform, toDataArguments } from './platform.js'
 import { failure, type Shell, type Streams, toCommandLine } from './shell.js'
+import { confirmMajorityWithout } from './working-members.js'
 
 const WAIT_MS_MAX = 600_000
+/** Time in which a new pod usually becomes ready, in milliseconds. */
+const START_MS = 120_000
 const POLL_MS = 2_000
 const ON_DELETE = { type: 'OnDelete', rollingUpdate: null }
 const SLEEPING = {
@@ -68,6 +71,7 @@ export class Kubernetes implements Platform {
 
   async deploy(): Promise<void> {
     await this.#checkInstalled()
+    if ((await this.#listPods()).some(isServing)) await this.#replaceServingPods()
     await this.#apply(this.members)
     this.#context.print(['Waiting for the members.'])
     await this.#waitForRollout()
@@ -93,6 +97,10 @@ export class Kubernetes implements Platform {
     return this.#exec(member, `run the step "${step[0]}"`, words, streams)
   }
 
+  formatStopCommand({ id }: MemberSettings): string {
+    return `kubectl --namespace ${this.#manifests.namespace} delete pod ${id}`
+  }
+
   async stop(members: readonly MemberSettings[]): Promise<MemberSettings[]> {
     this.#hasStoppedForAccess = false
     await this.#checkInstalled()
@@ -108,6 +116,26 @@ export class Kubernetes implements Platform {
       this.#warn(error as Error)
     }
     return this.#listWithout(isServing, members)
+  }
+
+  /** A rolling update would stop the last pods even while the first one is down. */
+  async #replaceServingPods(): Promise<void> {
+    const hasStartedPods = await this.#apply(this.members, true)
+    const revision = await this.#readRevision()
+    const isOutdated = (pod: Pod) => pod.metadata.labels['controller-revision-hash'] !== revision
+    const outdated = (await this.#listPods())
+      .filter(isOutdated)
+      .map(({ metadata }) => metadata.name)
+    for (const member of this.members.slice(this.#manifests.partition).toReversed()) {
+      if (!outdated.includes(member.id)) continue
+      await confirmMajorityWithout(this, member, hasStartedPods ? START_MS : undefined)
+      this.#context.print([`Restarting ${member.id} with its new settings.`])
+      await this.#deletePods([member], (_, isCurrent) => !isCurrent)
+      await this.#waitUntil(`${member.id} is not ready`, async () => {
+        const isDone = (pod: Pod) => isServing(pod) && !isOutdated(pod)
+        return (await this.#listWithout(isDone, [member])).length === 0
+      })
+    }
   }
 
   /** Refuses to replace the members of another folder, or to take a revocation back. */
@@ -130,19 +158,24 @@ export class Kubernetes implements Platform {
   /**
    * Applies the manifests, and replaces the outdated pods of `members` that serve nothing. A rolling
    * update would wait forever for the first of them, which cannot become ready alone.
+   *
+   * @param keepsOthers whether no rolling update follows, which would replace the other pods too.
+   * @returns whether it has replaced a pod.
    */
-  async #apply(members: readonly MemberSettings[]): Promise<void> {
+  async #apply(
+    members: readonly MemberSettings[],
+    keepsOthers = members.length < this.members.length,
+  ): Promise<boolean> {
     const installed = await this.#get('statefulset')
     if (installed && isSleeping(installed.spec.template)) await this.#patch({ command: null })
-    // A rolling update would start the other members too.
     const items = this.#manifests.objects.map((object) =>
-      object.kind === 'StatefulSet' && members.length < this.members.length
+      object.kind === 'StatefulSet' && keepsOthers
         ? { ...object, spec: { ...object.spec, updateStrategy: ON_DELETE } }
         : object,
     )
     const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items })
     await this.#kube('apply the manifests', ['apply', '--filename', '-'], { input })
-    await this.#deletePods(members, (pod, isCurrent) => !isCurrent && !isServing(pod))
+    return this.#deletePods(members, (pod, isCurrent) => !isCurrent && !isServing(pod))
   }
 
   async #stop(members: readonly MemberSettings[]): Promise<void> {
@@ -164,10 +197,8 @@ export class Kubernetes implements Platform {
     await this.#kube('change the StatefulSet', ['patch', 'statefulset', 'conclave', ...patch])
   }
 
-  async #deletePods(
-    members: readonly MemberSettings[],
-    isChosen: (pod: Pod, isCurrent: boolean) => boolean,
-  ): Promise<void> {
+  /** Returns the revision of the pods that the StatefulSet creates from now on. */
+  async #readRevision(): Promise<string | undefined> {
     let revision: string | undefined
     // Until then, the controller would create the same pods again.
     await this.#waitUntil('Kubernetes has not acted on the StatefulSet', async () => {
@@ -175,12 +206,22 @@ export class Kubernetes implements Platform {
       revision = status?.updateRevision
       return status?.observedGeneration === metadata?.generation
     })
+    return revision
+  }
+
+  /** Returns whether there was such a pod. */
+  async #deletePods(
+    members: readonly MemberSettings[],
+    isChosen: (pod: Pod, isCurrent: boolean) => boolean,
+  ): Promise<boolean> {
+    const revision = await this.#readRevision()
     const names = (await this.#listPods())
       .filter((pod) => isChosen(pod, pod.metadata.labels['controller-revision-hash'] === revision))
       .map(({ metadata }) => metadata.name)
       .filter((name) => members.some(({ id }) => id === name))
     const flags = ['--ignore-not-found', `--timeout=${WAIT_MS_MAX}ms`]
     if (names.length > 0) await this.#kube('delete pods', ['delete', 'pods', ...names, ...flags])
+    return names.length > 0
   }
 
   async #waitForRollout(): Promise<void> {

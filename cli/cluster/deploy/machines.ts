@@ -21,6 +21,7 @@ import {
 } from './platform.js'
 import { parseSettings } from './settings-file.js'
 import { failure, type Shell, type Streams, toCommandLine } from './shell.js'
+import { confirmMajorityWithout, listNotWorking } from './working-members.js'
 
 const AS_ROOT = '$([ "$(id -u)" = 0 ] || echo sudo)'
 const READ_CRL = `${AS_ROOT} sh -c '[ ! -e "$0" ] || cat "$0"' /etc/conclave/crl.pem`
@@ -79,7 +80,14 @@ export class Machines implements Platform {
           `${member.id} is not ready. Check its log, and that the members reach each other on port 2380. Running members keep their settings until all are ready.`,
         )
       })
-    for (const member of ready) await this.#update(member)
+    const changed = ready.filter((member) => this.#needsRestart(member))
+    for (const member of ready)
+      if (!changed.includes(member))
+        await this.#run(member, 'configure', ...this.#toRecordStep(member))
+    // A member that is cut off would not become ready, and would lose its settings again.
+    const last = changed.length > 1 ? await listNotWorking(this, changed) : []
+    for (const member of [...changed.filter((one) => !last.includes(one)), ...last])
+      await this.#restart(member)
   }
 
   async openData(): Promise<void> {
@@ -92,6 +100,10 @@ export class Machines implements Platform {
   runDataStep(member: MemberSettings, step: DataStep, streams?: Streams): Promise<string> {
     const line = toMemberCommand('data', ...toDataArguments(member, step))
     return this.#runOn(member, `run the step "${step[0]}"`, line, streams)
+  }
+
+  formatStopCommand({ id }: MemberSettings): string {
+    return `sudo sh /etc/conclave/member.sh stop (on ${id})`
   }
 
   /** Also takes back the settings with which a restore has started the members. */
@@ -145,11 +157,14 @@ Without ssh, copy the member's folder to its machine, and run "sudo sh member.sh
 If a machine is lost for good, move its folder out of members; "conclave init --add" replaces it.`)
   }
 
+  #needsRestart(member: MemberSettings): boolean {
+    return !this.#has(member, this.#toRecordStep(member)[1]) || this.#has(member, 'hidden-backups')
+  }
+
   /** Gives a ready member its settings. Only a start shows whether they suit its machine. */
-  async #update(member: MemberSettings): Promise<void> {
+  async #restart(member: MemberSettings): Promise<void> {
     const record = this.#toRecordStep(member)
-    if (this.#has(member, record[1]) && !this.#has(member, 'hidden-backups'))
-      return this.#run(member, 'configure', ...record)
+    await confirmMajorityWithout(this, member)
     this.#context.print([`Restarting ${member.id} with its new settings.`])
     const restart = ['stop', 'start', 'wait']
     try {

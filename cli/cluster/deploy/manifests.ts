@@ -30,7 +30,7 @@ export interface Manifest {
   readonly data: Variables
   readonly spec: {
     replicas: number
-    updateStrategy?: { type: string }
+    updateStrategy?: { type: string; rollingUpdate?: { partition?: number } }
     template: { metadata: { annotations?: Variables }; spec: PodSpec }
   }
   readonly status?: { observedGeneration?: number; updateRevision?: string }
@@ -43,6 +43,8 @@ export interface Manifests {
   /** The files of the Secret, in base64. */
   readonly files: Variables
   readonly members: readonly MemberSettings[]
+  /** Number of pods, from the first, that an update leaves as they are. */
+  readonly partition: number
 }
 
 /** Returns the member's container. */
@@ -73,12 +75,14 @@ export async function renderManifests(folder: ClusterFolder, shell: Shell): Prom
       return variables
     }),
   )
-  // Changed settings then start a rolling update.
+  // Changed settings then make the pods outdated.
   const pod = spec.template.metadata
   pod.annotations = { ...pod.annotations, 'conclave/settings': digestSettings(members[0]!) }
   // A restore changes the strategy, and `apply` resets only the fields that it is given.
   spec.updateStrategy = { type: 'RollingUpdate', ...spec.updateStrategy }
-  return { objects, namespace, files, members }
+  const { type, rollingUpdate } = spec.updateStrategy
+  const partition = type === 'OnDelete' ? members.length : (rollingUpdate?.partition ?? 0)
+  return { objects, namespace, files, members, partition }
 }
 
 /** Lists `crl.pem` among the files of the Secret once it exists. kustomize has no optional files. */

@@ -17,6 +17,8 @@ export interface Platform {
   closeData?(): Promise<void>
   /** Runs a step of `data.sh`, and returns its output. */
   runDataStep(member: MemberSettings, step: DataStep, streams?: Streams): Promise<string>
+  /** Returns the command after which a deployment starts a member with its new settings at once. */
+  formatStopCommand(member: MemberSettings): string
   /** Stops members, and returns those that may still run. */
   stop(members: readonly MemberSettings[]): Promise<MemberSettings[]>
   /** Starts stopped members, and returns those that are not ready. Fails if it cannot tell. */

@@ -1,4 +1,4 @@
-/** `conclave init --update`: brings a folder that version 0.3 wrote up to date. */
+/** `conclave init --update`: brings a folder that an earlier version wrote up to date. */
 
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { formatDeployCommand } from './next-steps.js'
 import { readTemplate } from './templates.js'
 import { updateVariables } from './variables-file.js'
 
-/** The first digits of the SHA-256 digests of the scripts of 0.3. Any other text has been edited. */
+/** The first digits of the SHA-256 digests of outdated scripts. Any other text has been edited. */
 const RELEASED_DIGESTS = [
   '7f07dd2aed111419', // cluster/deploy.sh
   '852f9f76f047b670', // cluster/data.sh
@@ -18,6 +18,8 @@ const RELEASED_DIGESTS = [
   '8c9cc221510ae854', // compose/service.sh
   '4a37623738384df6', // systemd/service.sh
   '40b430f9fd4b859c', // kubernetes-secure/platform.sh
+  '7228228c48df5388', // cluster/member.sh of 0.4
+  'ed0a7c09b7700b26', // compose/service.sh of 0.4
 ]
 
 /** A script in the folder. */
@@ -26,6 +28,8 @@ interface Script {
   readonly template: string
   /** A text that every version contains which works with `conclave deploy`. */
   readonly mark: string
+  /** A text that an edited script needs in order to stay. Default: `mark`. */
+  readonly latestMark?: string
   /** Whether an older version lacks only the template's functions from `mark` on. */
   readonly isExtensible?: boolean
 }
@@ -41,7 +45,11 @@ function listScripts(folder: ClusterFolder): Script[] {
       ? [{ path: 'platform.sh', template: 'kubernetes-secure/platform.sh', mark: 'kube' }]
       : [
           { path: 'platform.sh', template: 'cluster/ssh.sh', mark: 'run_on' },
-          ...inMembers('member.sh', { template: 'cluster/member.sh', mark: 'configure)' }),
+          ...inMembers('member.sh', {
+            template: 'cluster/member.sh',
+            mark: 'configure)',
+            latestMark: 'check_member',
+          }),
           ...inMembers('service.sh', {
             template: `${platform}/service.sh`,
             mark: 'is_service_ready()',
@@ -71,11 +79,11 @@ export async function updateFolder(
 ): Promise<string[]> {
   const files = updateSettings(folder)
   const notes: string[] = []
-  for (const { path, template, mark, isExtensible } of listScripts(folder)) {
+  for (const { path, template, mark, latestMark = mark, isExtensible } of listScripts(folder)) {
     const [old, text] = [read(folder, path), readTemplate(template)]
     const digest = createHash('sha256').update(old.replaceAll('\r\n', '\n')).digest('hex')
     if (old === '' || RELEASED_DIGESTS.includes(digest.slice(0, 16))) files[path] = text
-    else if (old.includes(mark)) {
+    else if (old.includes(latestMark)) {
       if (old.includes('install_members()'))
         notes.push(`Kept your ${path}. Of its functions, deploy.sh now calls only ${mark}.`)
     } else if (isExtensible) files[path] = `${old}\n${text.slice(text.indexOf(mark))}`
@@ -91,7 +99,7 @@ export async function updateFolder(
   return [
     ...paths.map((path) => `Wrote ${join(folder.path, path)}.`),
     ...notes,
-    `The next run of "${formatDeployCommand(folder.path)}" restarts the members one at a time.`,
+    `The next run of "${formatDeployCommand(folder.path)}" restarts the members one at a time if their settings have changed.`,
   ]
 }
 

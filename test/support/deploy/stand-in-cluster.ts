@@ -34,6 +34,8 @@ export class StandInHost {
   /** The variables of the last start. */
   variables: Variables = {}
   starts = 0
+  /** Whether the service manager reports a running member, although there is none that works. */
+  isStuck = false
 
   constructor(
     readonly id: string,
@@ -61,6 +63,7 @@ export class StandInHost {
   async stop(): Promise<void> {
     await this.server?.stop()
     this.server = undefined
+    this.isStuck = false
   }
 }
 

@@ -21,7 +21,7 @@ export async function createKubernetes(folder: string, kubectl: string): Promise
   const getSpec = () => objects.get('statefulset')!.spec
   const getRevision = () => JSON.stringify(getSpec().template)
   const sleeps = (host: StandInHost) => Boolean(pods.get(host)!.spec.containers[0]!.command)
-  const runs = (host: StandInHost) => sleeps(host) || host.server !== undefined
+  const runs = (host: StandInHost) => sleeps(host) || host.isStuck || host.server !== undefined
   const print = (value: unknown) => toCommandLine('printf', '%s', JSON.stringify(value) ?? '')
 
   async function replace(host: StandInHost): Promise<void> {

@@ -10,6 +10,7 @@ import { StandInCluster, type StandInHost } from './stand-in-cluster.js'
 export async function createMachines(folder: string): Promise<StandInCluster> {
   const cluster = await StandInCluster.create(folder)
   const start = async (host: StandInHost, waits: boolean) => {
+    if (host.isStuck) return
     const text = readFileSync(host.mapPaths('/etc/conclave/conclave.env'), 'utf8')
     await host.start(applyEnvFile(text, {}) as Variables)
     if (waits) await cluster.waitUntilReady(host)
@@ -30,7 +31,7 @@ export async function createMachines(folder: string): Promise<StandInCluster> {
   cluster.addProgram('systemctl', async ([verb, flag], host) => {
     if (verb === 'start') await start(host, flag !== '--no-block')
     if (verb === 'stop') await host.stop()
-    return verb === 'is-active' && !host.server ? 'exit 3' : ''
+    return verb === 'is-active' && !host.server && !host.isStuck ? 'exit 3' : ''
   })
   cluster.addProgram('docker', async ([, , , verb, ...args], host) => {
     if (verb === 'down' || args.includes('--force-recreate')) await host.stop()
@@ -38,7 +39,7 @@ export async function createMachines(folder: string): Promise<StandInCluster> {
     const command = args.slice(args.indexOf('conclave') + 1)
     if (verb === 'run') return toCommandLine('sh', ...command)
     if (verb === 'exec') return `IN_CONTAINER=${host.starts} ${toCommandLine(...command)}`
-    return verb === 'ps' && host.server ? "echo 'Up (healthy)'" : ''
+    return verb === 'ps' && (host.server || host.isStuck) ? "echo 'Up (healthy)'" : ''
   })
   return cluster
 }
