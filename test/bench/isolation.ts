@@ -5,6 +5,7 @@ import { ServiceUser } from '../../cli/cluster/setup/service-user.js'
 import { type Client, compare, connect, op } from '../../client/index.js'
 import { parseFlags, printUsage, wholeNumber } from '../support/command-line.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
+import { grantTo } from '../support/service-grants.js'
 import { readUsage } from './process-usage.js'
 import { markdown } from './report.js'
 
@@ -69,7 +70,7 @@ async function startMember(isolateUsers: boolean) {
   await root.auth.users.grantRole('root', 'root')
   for (let i = 0; i < USERS; i++) {
     const user = new ServiceUser(root, `s${i}`)
-    await user.grant('service', listServiceGrants(`s${i}`, 'conclave'))
+    await grantTo(user, listServiceGrants(`s${i}`, 'conclave'))
     await user.setPassword('password')
     await user.assignRole('service')
   }

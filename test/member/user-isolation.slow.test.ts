@@ -6,6 +6,7 @@ import { ServiceUser } from '../../cli/cluster/setup/service-user.js'
 import { connect } from '../../client/index.js'
 import { startCluster } from '../../server/index.js'
 import { cleanups } from '../support/cleanups.js'
+import { grantTo } from '../support/service-grants.js'
 
 async function start() {
   const options = { isolateUsers: true, enableV2: true, bcryptCost: 4 }
@@ -21,7 +22,7 @@ async function start() {
   await setup.auth.users.add('root', 'p')
   await setup.auth.users.grantRole('root', 'root')
   const user = new ServiceUser(setup, 'shop')
-  await user.grant('service', listFlagGrants({ prefix: 'conclave', write: ['/shop/'] }))
+  await grantTo(user, listFlagGrants({ prefix: 'conclave', write: ['/shop/'] }))
   await user.setPassword('p')
   await user.assignRole('service')
   await user.setLimits({ bytes: 10_000 })

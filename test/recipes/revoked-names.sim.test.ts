@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { type GrantFlags, listFlagGrants } from '../../cli/cluster/setup/permissions.js'
 import { type Coordinator, Mutex, RateLimiter } from '../../recipes/index.js'
 import { waitForAbort } from '../../recipes/internal.js'
+import { grantTo, takeFrom } from '../support/service-grants.js'
 import { UsersSimulation } from '../support/simulated-cluster/users-simulation.js'
 
 let sim: UsersSimulation
@@ -130,7 +131,7 @@ test.each(
   const kept = await settleAll(rest.flatMap((use) => use.hold(app)))
   await settleAll(USES.flatMap((use) => use.call(app)))
 
-  await sim.settle(user.revoke('service', toGrants(names)))
+  await sim.settle(takeFrom(user, toGrants(names)))
   for (let i = 0; i < 2; i++) {
     void Promise.allSettled(revoked.call(app))
     await settleAll(rest.flatMap((use) => use.call(app)))
@@ -142,7 +143,7 @@ test.each(
   expect(registration.registered).toBe(true)
   expect(sim.logged.filter((line) => /\/(b|orders)\b/.test(line.split(':')[0]!))).toEqual([])
 
-  await sim.settle(user.grant('service', toGrants(names)))
+  await sim.settle(grantTo(user, toGrants(names)))
   await settleAll(revoked.call(app))
 })
 
@@ -156,9 +157,7 @@ test('close() right after a revocation frees all other names', async () => {
     useJobs(true),
   ]
   await settleAll(uses.flatMap((use) => use.hold(app)))
-  await sim.settle(
-    user.revoke('service', toGrants({ shared: ['a'], queue: ['a'], sharedJobs: true })),
-  )
+  await sim.settle(takeFrom(user, toGrants({ shared: ['a'], queue: ['a'], sharedJobs: true })))
   await sim.settle(app.close({ timeoutMs: 1_000 }))
   const { kvs } = await sim.settle(sim.root.kv.getAll({ all: true }))
   const keys = kvs.map(({ keyString }) => keyString)
@@ -171,7 +170,7 @@ test('a lock outlasts the revocation of many names while the event loop is block
   const { app, user, worker } = await sim.addService('orders', { shared })
   await settleAll(shared.map((name) => app.lock(name, { shared: true })))
   const lock = await sim.settle(app.lock('own'))
-  await sim.settle(user.revoke('service', toGrants({ shared })))
+  await sim.settle(takeFrom(user, toGrants({ shared })))
   await sim.block(worker, 30_000)
   await sim.run(5_000)
   expect(lock.held).toBe(true)

@@ -56,6 +56,7 @@ export function addSetupCommands(program: Command, run: Runner): void {
     .addOption(listFlag('write', 'prefixes', 'Allow reading and writing them'))
     .option('--viewer', 'Allow reading the keys of all services, and nothing else')
     .option('--revoke', 'Take away what the other options name; without any, delete the user')
+    .option('--new-password', 'Replace the password, and write the files if they are missing')
     .addOption(prefixFlag())
     .option('--mount-path <path>', "Where the service's machine will have the files")
   for (const flag of createLimitFlags()) credentials.addOption(flag)

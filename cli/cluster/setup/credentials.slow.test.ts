@@ -1,8 +1,8 @@
 /** `conclave credentials` against a member with the settings of `conclave init`, and against etcd. */
 
-import { cpSync, existsSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../../client/index.js'
 import { Coordinator, Inspector } from '../../../recipes/index.js'
 import { type Server, startServer } from '../../../server/start-server.js'
@@ -185,9 +185,7 @@ test('the folder decides the password, as after a restore that has brought back 
   await credentials('restored', '--mount-path=/etc/my service')
   const { CONCLAVE_PASSWORD: password, CONCLAVE_KEY: key } = readVariables('restored')
   expect(key).toBe('/etc/my service/key.pem')
-  const root = connectWith(
-    applyEnvFile(readFileSync(join(folder, 'admin/env.sh'), 'utf8').replace(/.*/, ''), {}),
-  )
+  const root = connectAsRoot()
   await root.auth.users.changePassword('restored', 'older')
   expect((await attempt('restored')).stderr).toContain('had another password')
   await root.auth.users.delete('restored')
@@ -216,6 +214,8 @@ test.each([
   [['orders', '--revoke', '--queue='], 'must not be empty'],
   [['orders', '--revoke', '--queue=unknown'], 'has none of these permissions'],
   [['unknown', '--revoke'], 'there is no user unknown'],
+  [['unknown', '--new-password'], 'there is no user unknown'],
+  [['orders', '--revoke', '--new-password'], 'only one of'],
   [['orders', '--viewer'], 'is a service and may write'],
   [['unknown', '--viewer', '--queue=a'], 'may only read'],
 ])('%j is refused', async (args, message) => {
@@ -275,4 +275,85 @@ test.each([
   await credentials('kept')
   expect((await attempt('kept', ...flags.split(' '))).stderr).toContain(message)
   await startService('kept').lock('order', () => {})
+})
+
+const connectAsRoot = () =>
+  connectWith(
+    applyEnvFile(readFileSync(join(folder, 'admin/env.sh'), 'utf8').replace(/.*/, ''), {}),
+  )
+
+/** Returns the roles of a user, each with its permissions. */
+async function readAccess(name: string) {
+  const { users, roles } = connectAsRoot().auth
+  return Promise.all((await users.get(name)).roles.map((role) => roles.get(role)))
+}
+
+describe('advice mends its problem, and changes nothing else', () => {
+  test.each(['its own prefix', 'a role that an operator wrote'])(
+    'the refusal for a limit, to a user with %s',
+    async (kind) => {
+      const name = kind.replaceAll(' ', '-')
+      const { users, roles } = connectAsRoot().auth
+      await credentials('lender')
+      let env = { ...readVariables('lender'), CONCLAVE_USER: name, CONCLAVE_PASSWORD: 'p' }
+      if (kind === 'its own prefix') {
+        await credentials(name, '--prefix=staging', `--write=${name}/`)
+        env = readVariables(name) as typeof env
+      } else {
+        await users.add(name, 'p')
+        await roles.add(name)
+        await roles.grant(name, 'readwrite', { prefix: `${name}/` })
+        await users.grantRole(name, name)
+      }
+      const withoutLimits = async () =>
+        (await readAccess(name)).filter(({ permissions }) => permissions.length > 0)
+      const before = await withoutLimits()
+      await attempt(name, '--max-bytes=65536')
+      const put = () => connectWith(env).kv.put(`${name}/a`, Buffer.alloc(100_000))
+      const refusal = await put().catch(({ message }) => message)
+      const [, advice] = /`conclave credentials (.*?)`/.exec(refusal)!
+      const { stdout, stderr } = await attempt(...advice!.split(' '), '1MiB')
+      expect(stdout + stderr).toContain('unchanged.\nIts limit on bytes is now 1048576.')
+      await put()
+      expect(await withoutLimits()).toEqual(before)
+    },
+  )
+
+  test.each(['lost', 'foreign'])('the message about %s files', async (name) => {
+    await credentials(name, '--prefix=staging', '--queue=mails', '--max-keys=500')
+    const [before, path] = [await readAccess(name), join(folder, 'credentials', name)]
+    if (name === 'foreign') {
+      const other = await initCluster('--hosts=localhost', '--for=systemd')
+      cpSync(join(other, 'admin/cert.pem'), join(path, 'cert.pem'))
+    } else rmSync(path, { recursive: true })
+    const { stderr } = await attempt(name)
+    if (stderr.includes(`move ${path} away`)) rmSync(path, { recursive: true })
+    expect(await credentials(name, ...stderr.match(/--[a-z-]+/g)!)).toContain('unchanged')
+    await connectWith(readVariables(name)).kv.put('staging/queues/mails/a', '')
+    expect(await readAccess(name)).toEqual(before)
+  })
+
+  test('the refusal of a name that could be under two prefixes', async () => {
+    await credentials('twice', '--prefix=a')
+    await credentials('twice', '--prefix=b')
+    expect((await attempt('twice', '--queue=q')).stderr).toContain(
+      'a and b: choose one with --prefix',
+    )
+    expect((await credentials('twice', '--queue=q', '--prefix=b')).match(/^ {2}[+-].*/gm)).toEqual([
+      '  + read and write b/queues/q/*',
+      '  + read and write b/queues/q,*',
+    ])
+  })
+
+  test('the refusal of a permission that was granted in another way', async () => {
+    await credentials('writer', '--write=w/', '--read=w/a/')
+    const { stderr } = await attempt('writer', '--revoke', '--read=w/')
+    expect(stderr).toContain('nothing was changed: it may read and write w/*.')
+    expect(await credentials('writer', '--revoke', '--read=w/a/')).toContain(
+      '  - read w/a/*\nwriter may still read and write w/*',
+    )
+    expect(await credentials('writer', '--revoke', '--write=w/')).toBe(
+      'Took the permissions from writer.\n  - read and write w/*\n',
+    )
+  })
 })

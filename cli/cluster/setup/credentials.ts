@@ -6,25 +6,27 @@
  */
 
 import { resolve } from 'node:path'
-import type { Client } from '../../../client/index.js'
+import type { Client, Permission } from '../../../client/index.js'
 import { checkName, checkSegment, hasCode, readUsers } from '../../../recipes/internal.js'
 import type { CliContext } from '../../core/cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from '../../core/cli-error.js'
 import { withFileErrors } from '../snapshot/file-errors.js'
 import { connectAsRoot } from './admin-files.js'
 import { ClusterFolder, DAY_MS } from './cluster-folder.js'
+import { describeChanges } from './grant-set.js'
 import { type LimitFlags, toLimits } from './limit-flags.js'
 import { formatDeployCommand, formatForwardCommand, formatSecretCommand } from './next-steps.js'
-import {
-  type Grant,
-  type GrantFlags,
-  listFlagGrants,
-  listServiceGrants,
-  listViewerGrants,
-} from './permissions.js'
+import { type GrantFlags, listFlagGrants } from './permissions.js'
 import { createPassword, POD_MOUNT_PATH, ServiceFolder } from './service-folder.js'
 import { ServiceUser, type UserKind } from './service-user.js'
 import { formatVariables, quote } from './variables.js'
+import {
+  addPermissions,
+  describeOverlaps,
+  namesPermissions,
+  type PermissionRequest,
+  removePermissions,
+} from './wanted-permissions.js'
 
 /** Flags of `credentials`. */
 export interface CredentialsFlags extends GrantFlags, LimitFlags {
@@ -32,19 +34,16 @@ export interface CredentialsFlags extends GrantFlags, LimitFlags {
   readonly days: number
   readonly viewer?: boolean
   readonly revoke?: boolean
+  readonly newPassword?: boolean
   readonly mountPath?: string
 }
 
 /** One run of the command. */
-interface Call {
+interface Call extends PermissionRequest {
   readonly context: CliContext
-  readonly name: string
   readonly flags: CredentialsFlags
-  /** The permissions that the flags name. */
-  readonly grants: readonly Grant[]
   readonly client: Client
   readonly user: ServiceUser
-  readonly state: Awaited<ReturnType<ServiceUser['read']>>
   readonly cluster: ClusterFolder | undefined
 }
 
@@ -57,7 +56,10 @@ export async function credentials(
 ): Promise<number> {
   const name = parseName(words)
   checkName(flags.prefix, '--prefix')
-  const grants = listFlagGrants(flags)
+  // Refuses invalid names before anything is sent.
+  listFlagGrants(flags)
+  if (flags.revoke && flags.newPassword)
+    throw badArguments('use only one of --revoke and --new-password')
   const hasFolder = isGiven('dir') || ClusterFolder.exists(flags.dir)
   const cluster = hasFolder ? await ClusterFolder.open(flags.dir) : undefined
   if (cluster === undefined) await context.prepareConnection()
@@ -65,10 +67,17 @@ export async function credentials(
   try {
     const user = new ServiceUser(client, name)
     const state = await user.read().catch((error) => explainFailure(error, cluster, flags.dir))
-    const call = { context, client, name, flags, grants, user, state, cluster }
-    await withFileErrors(`write ${flags.dir}`, () =>
-      flags.revoke ? revoke(call, isGiven('prefix')) : grant(call),
-    )
+    const call = {
+      context,
+      client,
+      name,
+      flags,
+      hasPrefix: isGiven('prefix'),
+      user,
+      state,
+      cluster,
+    }
+    await withFileErrors(`write ${flags.dir}`, () => (flags.revoke ? revoke(call) : grant(call)))
     if (cluster === undefined && !flags.revoke) await warnIfOpen(context)
   } finally {
     client.close()
@@ -105,36 +114,64 @@ function explainFailure(error: unknown, cluster: ClusterFolder | undefined, dir:
 }
 
 async function grant(call: Call): Promise<void> {
-  const { context, name, flags, grants, user, state, cluster } = call
+  const { context, name, flags, hasPrefix, user, state, cluster } = call
   const kind = chooseKind(call)
+  const isSetUp = state.exists && !hasPrefix && !flags.viewer && !namesPermissions(call)
+  const hasLimits = Object.keys(toLimits(flags)).length > 0
+  // An operator may have given the user other roles, which limits and passwords leave as they are.
+  const keepsRoles = isSetUp && (hasLimits || flags.newPassword === true)
+  if (flags.newPassword && !state.exists) throw createNoUserError(name)
+  const wanted = keepsRoles ? state.permissions : addPermissions(call, kind)
   const folder = cluster && new ServiceFolder(cluster, name)
   const stored = (await folder?.read())?.['CONCLAVE_PASSWORD']
-  const password = stored ?? (state.exists ? undefined : createPassword())
+  const needsPassword = flags.newPassword || (!state.exists && stored === undefined)
+  const password = needsPassword ? createPassword() : stored
   // The files come first, so that no failure leaves a user whose password is lost.
   if (password !== undefined)
     await folder?.write({ password, validMs: flags.days * DAY_MS, mountPath: flags.mountPath })
-  const own =
-    kind === 'viewer' ? listViewerGrants(flags.prefix) : listServiceGrants(name, flags.prefix)
-  await user.grant(kind, [...own, ...grants])
-  if (password !== undefined && (await user.setPassword(password)))
+  if (!keepsRoles) await user.setPermissions(kind, wanted)
+  if (password !== undefined && (await user.setPassword(password)) && !flags.newPassword)
     context.printError([
       `Warning: ${name} had another password, and now has the one in its folder.`,
     ])
-  await user.assignRole(kind)
+  if (!keepsRoles && !state.hasRole) await user.assignRole(kind)
   await setLimits(call)
-  const done = `${state.exists ? 'Updated' : 'Created'} the user ${name} with the role ${kind}:${name}.`
-  if (password === undefined)
-    context.printError([
-      done,
-      `It keeps its password${folder ? `, which is not in ${folder.path}, so no files were written` : ''}. For a new one, run the command with --revoke, and then again.`,
-    ])
-  else if (folder === undefined) printVariables(call, password, done)
-  else
+  const role = keepsRoles && !state.hasRole ? '' : ` with the role ${kind}:${name}`
+  const done = `${state.exists ? 'Updated' : 'Created'} the user ${name}${role}.`
+  const changes = describeGrant(call, wanted)
+  if (password === undefined) context.printError([done, ...changes, describeMissingFiles(folder)])
+  else if (folder === undefined) printVariables(call, password, done, changes)
+  else {
     context.print([
       `${done} Its files are in ${folder.path}.`,
+      ...changes,
       ...(await folder.describeKeptEndpoints()),
       ...describeUse(folder, name, cluster!, flags.mountPath),
     ])
+    context.printError(folder.describeForeignCertificate())
+  }
+}
+
+function describeGrant({ flags, state }: Call, wanted: readonly Permission[]): string[] {
+  const changes = describeChanges(state.permissions, wanted)
+  return [
+    ...(changes.length > 0 ? changes : ['Its permissions are unchanged.']),
+    ...Object.entries(toLimits(flags)).map(
+      ([limit, value]) => `Its limit on ${limit} is now ${value || 'the default'}.`,
+    ),
+    ...(flags.newPassword
+      ? ['Its old password no longer works. Give its instances the new one, and restart them.']
+      : []),
+  ]
+}
+
+function describeMissingFiles(folder: ServiceFolder | undefined): string {
+  const kept = folder ? `, which is not in ${folder.path}, so no files were written` : ''
+  return `It keeps its password${kept}. To get ${folder ? 'files' : 'a new one'}, add --new-password. The user then keeps its permissions and limits, and its old password stops working.`
+}
+
+function createNoUserError(name: string): CliError {
+  return new CliError(ExitCode.ERROR, `there is no user ${name}: see "conclave user list"`)
 }
 
 async function setLimits({ context, client, flags, user }: Call): Promise<void> {
@@ -147,11 +184,11 @@ async function setLimits({ context, client, flags, user }: Call): Promise<void> 
     ])
 }
 
-function chooseKind({ name, flags, grants, state }: Call): UserKind {
+function chooseKind({ name, flags, state }: Call): UserKind {
   const kind = state.kind ?? (flags.viewer ? 'viewer' : 'service')
   if (flags.viewer && kind === 'service')
     throw badArguments(`${name} is a service and may write: choose another name for the viewer`)
-  if (kind === 'viewer' && grants.some(({ access }) => access !== 'read'))
+  if (kind === 'viewer' && listFlagGrants(flags).some(({ access }) => access !== 'read'))
     throw badArguments(`the viewer ${name} may only read: add permissions to it with --read only`)
   return kind
 }
@@ -182,7 +219,12 @@ function describeUse(
       ]
 }
 
-function printVariables({ context, name }: Call, password: string, done: string): void {
+function printVariables(
+  { context, name }: Call,
+  password: string,
+  done: string,
+  changes: readonly string[],
+): void {
   const { endpoints, cacert, cert } = context.options
   const text = formatVariables({
     CONCLAVE_ENDPOINTS: endpoints.join(),
@@ -193,6 +235,7 @@ function printVariables({ context, name }: Call, password: string, done: string)
   context.print([text.trimEnd()])
   context.printError([
     `${done} Save the variables: the password cannot be shown again.`,
+    ...changes,
     ...(cert ? ['Add CONCLAVE_CERT and CONCLAVE_KEY for a client certificate of its own.'] : []),
   ])
 }
@@ -207,21 +250,8 @@ async function warnIfOpen(context: CliContext): Promise<void> {
     ])
 }
 
-/** Returns no grants if the whole user is meant. A prefix means that only if the user has no other. */
-async function listRevokedGrants(call: Call, hasPrefix: boolean): Promise<readonly Grant[]> {
-  const { name, flags, grants, user, state } = call
-  if (grants.length > 0 || !hasPrefix || state.kind === undefined) return grants
-  const isViewer = state.kind === 'viewer'
-  const usesOther = (await user.listFirstKeys(state.kind)).some(
-    (key) => !key.startsWith(`${flags.prefix}/`) && (isViewer || key.endsWith(`/locks/${name}/`)),
-  )
-  if (!usesOther) return []
-  return isViewer ? listViewerGrants(flags.prefix) : listServiceGrants(name, flags.prefix)
-}
-
-async function revoke(call: Call, hasPrefix: boolean): Promise<void> {
+async function revoke(call: Call): Promise<void> {
   const { context, name, flags, user, state, cluster } = call
-  const grants = await listRevokedGrants(call, hasPrefix)
   const [limit] = Object.keys(toLimits(flags))
   if (limit !== undefined)
     throw badArguments(`--revoke does not take a limit away: use --max-${limit}=default without it`)
@@ -230,15 +260,18 @@ async function revoke(call: Call, hasPrefix: boolean): Promise<void> {
       `${name} is not a viewer, so nothing was changed: check the name, or leave out --viewer`,
     )
   const folder = cluster && new ServiceFolder(cluster, name)
-  if (grants.length > 0) {
-    if (state.kind === undefined || !(await user.revoke(state.kind, grants)))
-      throw new CliError(ExitCode.ERROR, `${name} has none of these permissions: check the names`)
-    context.print([`Took the permissions from ${name}.`])
+  const rest = removePermissions(call)
+  if (rest !== undefined) {
+    await user.setPermissions(state.kind!, rest)
+    context.print([
+      `Took the permissions from ${name}.`,
+      ...describeChanges(state.permissions, rest),
+      ...describeOverlaps(call, rest),
+    ])
     return
   }
   const hasFiles = (await folder?.read().catch(() => undefined)) !== undefined
-  if (!state.exists && state.kind === undefined && !hasFiles)
-    throw new CliError(ExitCode.ERROR, `there is no user ${name}: see "conclave user list"`)
+  if (!state.exists && state.kind === undefined && !hasFiles) throw createNoUserError(name)
   await user.delete()
   if (hasFiles) for (const line of await folder!.remove()) context.printError([line])
   context.print([

@@ -92,6 +92,14 @@ export class ServiceFolder {
     return [`It keeps its own CONCLAVE_ENDPOINTS. The members are at ${current}.`]
   }
 
+  /** Says what to do if the files are those of another cluster, or incomplete. */
+  describeForeignCertificate(): string[] {
+    if (findCertificate(this.#cluster, this.#holder) !== undefined) return []
+    return [
+      `Warning: ${join(this.path, 'cert.pem')} is missing, damaged or from another authority. If the members refuse it, move ${this.path} away, and run this command with --new-password.`,
+    ]
+  }
+
   /**
    * Deletes the folder, and revokes its key: a restore of an older backup brings the user back.
    *

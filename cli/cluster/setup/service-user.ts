@@ -1,7 +1,6 @@
 /** Creates, changes and deletes the user of a service. Every step can safely be repeated. */
 
-import { type Client, ConclaveError } from '../../../client/index.js'
-import { toRange } from '../../../client/kv/range.js'
+import { type Client, ConclaveError, type Permission } from '../../../client/index.js'
 import { Auth } from '../../../client/wire/methods.js'
 import {
   formatLimitsRole,
@@ -10,12 +9,23 @@ import {
 } from '../../../client/wire/user-limits.js'
 import { hasCode } from '../../../recipes/internal.js'
 import { isLoginFailure } from '../../core/cli-error.js'
-import type { Grant } from './permissions.js'
+import { hasSameKeys, includes, merge, subtract } from './grant-set.js'
 
 /** What a user is for. Its role is named `<kind>:<user>`. */
 export type UserKind = 'service' | 'viewer'
 
 const KINDS: readonly UserKind[] = ['service', 'viewer']
+
+/** What the cluster has stored about a user. */
+export interface UserState {
+  readonly exists: boolean
+  /** Which of the two roles exists. */
+  readonly kind: UserKind | undefined
+  /** Whether the user has that role. */
+  readonly hasRole: boolean
+  /** What was asked for. The same keys can appear twice: for reading, and for writing too. */
+  readonly permissions: readonly Permission[]
+}
 
 /** A user and its roles. All methods reject with the client's errors. */
 export class ServiceUser {
@@ -27,45 +37,57 @@ export class ServiceUser {
     this.#name = name
   }
 
-  /** Returns whether the user exists, and which of the two roles does. */
-  async read(): Promise<{ exists: boolean; kind: UserKind | undefined }> {
+  /** Returns what the cluster has stored about the user. */
+  async read(): Promise<UserState> {
     const { users, roles } = this.#client.auth
     const exists = (await users.list()).includes(this.#name)
     const known = await roles.list()
-    return { exists, kind: KINDS.find((kind) => known.includes(this.#toRole(kind))) }
+    const kind = KINDS.find((one) => known.includes(this.#toRole(one)))
+    if (kind === undefined) return { exists, kind, hasRole: false, permissions: [] }
+    const hasRole = exists && (await users.get(this.#name)).roles.includes(this.#toRole(kind))
+    const granted = await this.#readRole(this.#toRole(kind))
+    const reads = (await this.#readRole(this.#toRole('service-reads'))).filter((read) =>
+      includes(granted, { ...read, access: 'readwrite' }),
+    )
+    return { exists, kind, hasRole, permissions: [...granted, ...reads] }
   }
 
-  /** Creates the role if it is missing, and adds permissions to it. */
-  async grant(kind: UserKind, grants: readonly Grant[]): Promise<void> {
+  /**
+   * Creates the role if it is missing, and changes the permissions that differ.
+   *
+   * A role has one permission for each range of keys. If both reading and writing were asked for,
+   * a second role, which no user has, records the reading. It then outlasts the writing.
+   */
+  async setPermissions(kind: UserKind, wanted: readonly Permission[]): Promise<void> {
     const { roles } = this.#client.auth
-    const role = this.#toRole(kind)
-    await ignoreState(roles.add(role))
-    const stored = (await roles.get(role)).permissions
-    for (const { access, keys } of grants) {
-      const { key, rangeEnd } = toRange(keys)
-      const same = stored.find(
-        (one) =>
-          Buffer.compare(one.key, key) === 0 &&
-          Buffer.compare(one.rangeEnd, rangeEnd ?? Buffer.of()) === 0,
-      )
-      // A permission replaces the one for the same keys, which may allow more.
-      if (same?.access !== 'readwrite' && same?.access !== access)
-        await roles.grant(role, access, keys)
+    const granted = merge(wanted)
+    const reads = subtract(wanted, granted).filter(({ access }) => access === 'read')
+    const record = this.#toRole('service-reads')
+    if (reads.length > 0) await this.#writeRole(record, reads, 'add')
+    await this.#writeRole(this.#toRole(kind), granted, 'replace')
+    if (reads.length > 0) await this.#writeRole(record, reads, 'replace')
+    else if ((await roles.list()).includes(record)) await ignoreState(roles.delete(record))
+  }
+
+  async #readRole(role: string): Promise<readonly Permission[]> {
+    try {
+      return (await this.#client.auth.roles.get(role)).permissions
+    } catch (error) {
+      if (hasCode(error, 'auth-state')) return []
+      throw error
     }
   }
 
-  /** Returns the key or the prefix of each of the role's permissions. */
-  async listFirstKeys(kind: UserKind): Promise<string[]> {
-    const { permissions } = await this.#client.auth.roles.get(this.#toRole(kind))
-    return permissions.map(({ key }) => Buffer.from(key).toString())
-  }
-
-  /** Takes permissions from the role. Returns whether it had any of them. */
-  async revoke(kind: UserKind, grants: readonly Grant[]): Promise<boolean> {
-    let hadAny = false
-    for (const { keys } of grants)
-      if (await ignoreState(this.#client.auth.roles.revoke(this.#toRole(kind), keys))) hadAny = true
-    return hadAny
+  async #writeRole(role: string, wanted: readonly Permission[], mode: 'add' | 'replace') {
+    const { roles } = this.#client.auth
+    const stored = await this.#readRole(role)
+    if (stored.length === 0) await ignoreState(roles.add(role))
+    const toKeys = ({ key, rangeEnd }: Permission) =>
+      rangeEnd.length === 0 ? key : { from: key, to: rangeEnd }
+    for (const one of subtract(wanted, stored)) await roles.grant(role, one.access, toKeys(one))
+    for (const one of mode === 'replace' ? stored : [])
+      if (!wanted.some((other) => hasSameKeys(one, other)))
+        await ignoreState(roles.revoke(role, toKeys(one)))
   }
 
   /** Creates the user if it is missing. Returns whether it had another password until now. */
@@ -104,7 +126,8 @@ export class ServiceUser {
     const { users, roles } = this.#client.auth
     await ignoreState(users.delete(this.#name))
     for (const role of await this.#listLimitsRoles()) await ignoreState(roles.delete(role))
-    for (const kind of KINDS) await ignoreState(roles.delete(this.#toRole(kind)))
+    for (const kind of [...KINDS, 'service-reads'] as const)
+      await ignoreState(roles.delete(this.#toRole(kind)))
   }
 
   /** A new password would make all running instances log in again, even if it is the same. */
@@ -119,7 +142,7 @@ export class ServiceUser {
     }
   }
 
-  #toRole(kind: UserKind): string {
+  #toRole(kind: UserKind | 'service-reads'): string {
     return `${kind}:${this.#name}`
   }
 }

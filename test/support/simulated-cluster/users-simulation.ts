@@ -11,6 +11,7 @@ import type { Client } from '../../../client/index.js'
 import type { UserLimits } from '../../../client/wire/user-limits.js'
 import { Coordinator } from '../../../recipes/index.js'
 import type { MemberOptions } from '../../../server/config/config.js'
+import { grantTo } from '../service-grants.js'
 import { ClusterSimulation } from './cluster-simulation.js'
 import { RecipeSimulation } from './recipe-simulation.js'
 
@@ -49,7 +50,7 @@ export class UsersSimulation extends RecipeSimulation {
   async addService(service: string, options: ServiceOptions = {}) {
     const user = new ServiceUser(this.root, service)
     const more = listFlagGrants({ prefix: 'conclave', write: [`${service}/`], ...options })
-    await this.settle(user.grant('service', [...listServiceGrants(service, 'conclave'), ...more]))
+    await this.settle(grantTo(user, [...listServiceGrants(service, 'conclave'), ...more]))
     await this.settle(user.setPassword(service))
     await this.settle(user.assignRole('service'))
     await this.settle(user.setLimits(options.limits ?? {}))
