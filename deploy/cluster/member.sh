@@ -82,8 +82,15 @@ check_member() (
   copy_files . $copy "$files $settings"
   [ ! -e $etc/crl.pem ] || cp -p $etc/crl.pem $copy/installed-crl.pem
   compose_file=$copy/compose.yaml
-  run_as_member -c 'conclave deploy --check --dir "$0"' $copy </dev/null ||
-    fail "the check of $PWD has failed, so nothing was installed. It needs conclave 0.5 or newer, and ran on a copy in $copy."
+  is_valid=yes
+  output=$(run_as_member -c 'conclave deploy --check --dir "$0"' $copy </dev/null 2>&1) || is_valid=
+  [ -z "$output" ] || printf '%s\n' "$output" | sed "s,$copy/,./,g; s,$copy,the member's folder,g" >&2
+  [ -z "$is_valid" ] || exit 0
+  case $output in
+    *cluster.json*) fail 'this script needs conclave 0.5 or newer. Upgrade it, and run the script again.' ;;
+    *'Nothing was installed'*) exit 1 ;;
+    *) fail 'nothing was installed.' ;;
+  esac
 )
 
 # FILE NAME. Prints the value of a setting.
@@ -104,7 +111,20 @@ wait_for_log() {
     [ -z "$(find "${log:-${data:-/var/lib/conclave/data}/member}" -name '*-*.log' 2>/dev/null)" ] || return 0
     sleep 0.1
   done
-  fail "the member has not created its data within a minute. Check its log, and run this script again: $state must not stay \"new\"."
+  fail "the member has not created its data within a minute. Check its log, remove the cause, and run this script again. If it has lost its disk, replace it with \"conclave member remove\" and \"member add\", or restore a backup."
+}
+
+# Fails if the cluster needs this member for its majority. One of two always does, and may restart.
+check_majority() {
+  is_service_ready || return 0
+  force="To restart it anyway, run: sh $etc/member.sh stop start wait"
+  url=$(print_setting $etc/conclave.env ETCD_LISTEN_METRICS_URLS)
+  metrics=$(run_as_member $etc/data.sh metrics / '' "${url%%,*}/metrics" </dev/null) || true
+  count() { printf '%s\n' "$metrics" | grep -c "^$1.* 1\$" || true; }
+  all=$(count etcd_network_known_peers) others=$(count etcd_network_active_peers)
+  [ "$all" -gt 0 ] || fail "could not read the member's metrics, which show whether the cluster needs it. $force"
+  [ "$(count etcd_server_has_leader)" = 0 ] || [ "$others" -gt $((all / 2)) ] || [ "$others" = $((all - 1)) ] ||
+    fail "did not restart the member, because the cluster would lose its majority: it reaches only $others of the $((all - 1)) other members. Check their logs and port 2380, and run this command again. $force"
 }
 
 # Installs the member without deploy.sh. It restarts no member that is ready.
@@ -117,19 +137,19 @@ install_by_hand() {
   install_member
   [ "$was_founded" != existing ] || mark_founded $etc/.next/conclave.env
   if ! (cd $etc/.next && is_installed conclave.env && is_installed "$service_file"); then
-    [ -z "$was_ready" ] || echo "To use the changed settings, run: sh $etc/member.sh stop start wait"
+    [ -z "$was_ready" ] || echo "To use the changed settings, run: sh $etc/member.sh restart"
     configure
   fi
   start_service
-  [ "$(print_setting $etc/conclave.env $state)" = new ] || return 0
   wait_for_log
+  [ "$(print_setting $etc/conclave.env $state)" = new ] || return 0
   mark_founded $etc/conclave.env $etc/.next/conclave.env
   mark_founded conclave.env 2>/dev/null || true
   echo "The member has its data, so $state is now \"existing\". Set that in your other copies of its conclave.env too."
   # A container keeps the variables with which it was created.
   [ "$service_file" = compose.yaml ] || return 0
   if [ -n "$was_ready" ]; then
-    echo "To use the changed settings, run: sh $etc/member.sh stop start wait"
+    echo "To use the changed settings, run: sh $etc/member.sh restart"
   else
     stop_service
     start_service
@@ -158,12 +178,18 @@ while [ $# -gt 0 ]; do
     wait) wait_for_service ;;
     record) shift && echo "$1" >$etc/started ;;
     stop) stop_service ;;
+    restart)
+      check_majority
+      stop_service
+      start_service
+      wait_for_service
+      ;;
     data)
       shift
       run_as_member $etc/data.sh "$@"
       exit
       ;;
-    *) fail "unknown step $1: use start, wait or stop." ;;
+    *) fail "unknown step $1: use restart, start, wait or stop." ;;
   esac
   shift
 done

@@ -51,6 +51,12 @@ describeWithTools(STAND_IN_TOOLS, 'a revoked service', () => {
     }
     expect([await open(copy('orders'))(), await open(other)()]).toEqual(['ok', 'ok'])
 
+    // The advice for operators without ssh.
+    const printed = await folder.run('certs', 'revoke', 'other')
+    const [, name] = /replace the password:\n {2}conclave credentials (\w+)/.exec(printed)!
+    await folder.attempt('credentials', name!, flag)
+    expect([await open(copy('other'))(), await open(other)()]).toEqual(['ok', 'unauthenticated'])
+
     const b = cluster.find('b')
     await b.stop()
     await b.start({ ...b.variables, ETCD_PEER_CRL_FILE: '' })

@@ -215,7 +215,8 @@ test.each([
   [['orders', '--revoke', '--queue=unknown'], 'has none of these permissions'],
   [['unknown', '--revoke'], 'there is no user unknown'],
   [['unknown', '--new-password'], 'there is no user unknown'],
-  [['orders', '--revoke', '--new-password'], 'only one of'],
+  [['orders', '--revoke', '--new-password'], 'writes no files'],
+  [['orders', '--revoke', '--mount-path=/a'], 'writes no files'],
   [['orders', '--viewer'], 'is a service and may write'],
   [['unknown', '--viewer', '--queue=a'], 'may only read'],
 ])('%j is refused', async (args, message) => {
@@ -352,8 +353,8 @@ describe('advice mends its problem, and changes nothing else', () => {
     expect(await credentials('writer', '--revoke', '--read=w/a/')).toContain(
       '  - read w/a/*\nwriter may still read and write w/*',
     )
-    expect(await credentials('writer', '--revoke', '--write=w/')).toBe(
-      'Took the permissions from writer.\n  - read and write w/*\n',
+    expect(await credentials('writer', '--revoke', '--write=w/,typo/')).toBe(
+      'Took the permissions from writer.\n  - read and write w/*\nwriter had no permission to read and write typo/*.\n',
     )
   })
 })

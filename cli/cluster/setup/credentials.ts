@@ -22,7 +22,7 @@ import { ServiceUser, type UserKind } from './service-user.js'
 import { formatVariables, quote } from './variables.js'
 import {
   addPermissions,
-  describeOverlaps,
+  describeLeftovers,
   namesPermissions,
   type PermissionRequest,
   removePermissions,
@@ -58,8 +58,10 @@ export async function credentials(
   checkName(flags.prefix, '--prefix')
   // Refuses invalid names before anything is sent.
   listFlagGrants(flags)
-  if (flags.revoke && flags.newPassword)
-    throw badArguments('use only one of --revoke and --new-password')
+  if (flags.revoke && (flags.newPassword || flags.mountPath !== undefined || isGiven('days')))
+    throw badArguments(
+      '--revoke writes no files: leave out --new-password, --mount-path and --days',
+    )
   const hasFolder = isGiven('dir') || ClusterFolder.exists(flags.dir)
   const cluster = hasFolder ? await ClusterFolder.open(flags.dir) : undefined
   if (cluster === undefined) await context.prepareConnection()
@@ -266,7 +268,7 @@ async function revoke(call: Call): Promise<void> {
     context.print([
       `Took the permissions from ${name}.`,
       ...describeChanges(state.permissions, rest),
-      ...describeOverlaps(call, rest),
+      ...describeLeftovers(call, rest),
     ])
     return
   }

@@ -23,12 +23,13 @@ import {
   toShortName,
 } from './holders.js'
 import { readIssued, recordIssued } from './issued-certificates.js'
-import { formatDeployCommand, formatSecretCommand } from './next-steps.js'
+import { formatDeployCommand, formatDirFlag, formatSecretCommand } from './next-steps.js'
 import { readRevocations, writeRevocations } from './revocations.js'
 import { markPasswordsDue } from './revoked-passwords.js'
 import { createPassword, issueServiceFiles } from './service-folder.js'
 import type { Files } from './templates.js'
 import { listOutdatedScripts, updateFolder } from './update-folder.js'
+import { quote } from './variables.js'
 import { updateVariables } from './variables-file.js'
 
 /** Flags of `certs revoke`. */
@@ -150,6 +151,7 @@ function describeResult(
       : []),
     'The old keys still work until this command has succeeded:',
     `  ${formatDeployCommand(folder.path)}`,
+    ...(folder.info.platform === 'kubernetes' ? [] : describeWithoutSsh(folder, holders)),
     ...(services.length > 0 ? ['Then give each service its new files, and restart it:'] : []),
     ...services,
     ...(holders.every(isService)
@@ -159,4 +161,13 @@ function describeResult(
         ]),
     'Update your copy of the folder.',
   ]
+}
+
+function describeWithoutSsh({ path }: ClusterFolder, holders: readonly string[]): string[] {
+  const commands = holders
+    .filter(isService)
+    .map((holder) => `  conclave credentials ${quote(toShortName(holder))}${formatDirFlag(path)}`)
+  const install =
+    'Without ssh, copy the folder of each member to its machine, and run member.sh in it.'
+  return commands.length > 0 ? [`${install} Then replace the password:`, ...commands] : [install]
 }

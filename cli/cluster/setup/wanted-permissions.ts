@@ -69,17 +69,23 @@ export function removePermissions(request: PermissionRequest): Permission[] | un
   return isOwn && isLast ? undefined : rest
 }
 
-/** Says which of the revoked keys the user can still read. */
-export function describeOverlaps(
+/** Says which of the revoked keys the user can still read, and which permissions it did not have. */
+export function describeLeftovers(
   request: PermissionRequest,
   rest: readonly Permission[],
 ): string[] {
   const readers = subtract(request.state.permissions, rest).flatMap(
     (removed) => findReader(rest, removed) ?? [],
   )
-  return subtract(readers, []).map(
-    (one) => `${request.name} may still ${describePermission(one)}, which was granted separately.`,
-  )
+  const { name, state } = request
+  return [
+    ...subtract(readers, []).map(
+      (one) => `${name} may still ${describePermission(one)}, which was granted separately.`,
+    ),
+    ...subtract(listNamed(request), state.permissions).map(
+      (one) => `${name} had no permission to ${describePermission(one)}.`,
+    ),
+  ]
 }
 
 function adviseOn({ state }: PermissionRequest, named: readonly Permission[]): string {
