@@ -4,7 +4,7 @@
  */
 
 import type { Canary } from './canary.js'
-import { type Focus, faultEvery } from './focus.js'
+import { BUSY_WORK, type Focus, faultEvery } from './focus.js'
 
 /** Many concurrent calls in sessions that outlive broken connections. */
 const BURSTS = {
@@ -187,7 +187,12 @@ export const PIPELINE_CANARIES: readonly Canary[] = [
         replace: 'if (false)',
       },
     ],
-    focus: { ...BURSTS, weights: { bursts: 2, registers: 10 }, faults: {} },
+    focus: {
+      ...BURSTS,
+      work: { ...BURSTS.work, ...BUSY_WORK },
+      weights: { registers: 1 },
+      faults: { clog: faultEvery(2_000, 1_000), breakConnections: faultEvery(3_000) },
+    },
     seedsMax: 50,
   },
   {

@@ -87,9 +87,13 @@ export const READ_CANARIES: readonly Canary[] = [
       member: { heartbeatIntervalMs: 100, electionTimeoutMs: 2_000 },
       work: { ...BUSY_WORK, stepsPerSecond: 60, timeoutMsMin: 5_000, timeoutMsMax: 5_000 },
       weights: { registers: 1 },
-      faults: { clog: faultEvery(2_000, 1_000) },
+      faults: {
+        clog: faultEvery(500, 1_000),
+        reorder: faultEvery(1_000, 1_000, 0.3),
+        loss: faultEvery(1_000, 1_000, 0.3),
+      },
     },
-    seedsMax: 50,
+    seedsMax: 200,
   },
   {
     name: 'read-before-apply',

@@ -44,6 +44,11 @@ export const STORAGE_CANARIES: readonly Canary[] = [
         find: 'await this.#open.file.sync();',
         replace: 'await this.#open.file.sync().catch(() => {});',
       },
+      {
+        file: 'server/storage/wal-writer.js',
+        find: 'await file.writeDurably(this.#end, writer.finish(), mayBlock);',
+        replace: 'await file.writeDurably(this.#end, writer.finish(), mayBlock).catch(() => {});',
+      },
     ],
     focus: {
       faults: { syncError: faultEvery(2_000, 300, 0.5), powerLoss: faultEvery(3_000, 200) },
@@ -146,14 +151,16 @@ export const STORAGE_CANARIES: readonly Canary[] = [
     ],
     focus: {
       members: 3,
-      member: { snapshotCount: 10, snapshotCatchupEntries: 0 },
-      disks: { callMsMean: 5, syncMsMean: 50 },
-      work: BUSY_WORK,
-      faults: {
-        partition: faultEvery(2_000, 1_000),
-        moveLeader: faultEvery(500),
-        breakConnections: faultEvery(300),
+      member: {
+        snapshotCount: 5,
+        snapshotCatchupEntries: 0,
+        heartbeatIntervalMs: 100,
+        electionTimeoutMs: 1_000,
       },
+      disks: { callMsMean: 20, syncMsMean: 20 },
+      work: BUSY_WORK,
+      weights: { registers: 1 },
+      faults: { kill: faultEvery(1_500, 500), moveLeader: faultEvery(150) },
     },
     seedsMax: 50,
   },
