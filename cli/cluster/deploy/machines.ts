@@ -77,7 +77,7 @@ export class Machines implements Platform {
     for (const member of others)
       await this.#run(member, 'wait', ...this.#toRecordStep(member)).catch(() => {
         throw failure(
-          `${member.id} is not ready. Check its log, and that the members reach each other on port 2380. Running members keep their settings until all are ready.`,
+          `${member.id} is not ready. Check its log, and that the members reach each other on port 2380. A learner needs "conclave member promote". Running members keep their settings until all are ready.`,
         )
       })
     const changed = ready.filter((member) => this.#needsRestart(member))
