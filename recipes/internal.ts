@@ -40,7 +40,7 @@ export {
   type Report,
 } from './inspect/checks/report.js'
 export { type Survey, surveyCluster } from './inspect/checks/survey.js'
-export { readUsers } from './inspect/checks/users.js'
+export { readUsers } from './inspect/checks/users-reading.js'
 export { findRevisionAt } from './inspect/kept-history.js'
 export {
   countOf,

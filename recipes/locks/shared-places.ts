@@ -6,7 +6,6 @@
 
 import type { SessionLease } from '../core/session/session-lease.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
-import type { KeyOwnership } from './lock-protocol.js'
 
 /** For an attempt whose caller may change. */
 export interface PlaceReads {
@@ -23,7 +22,7 @@ export interface PlaceReads {
 /** A running attempt to get the lock. It has no time limit of its own. */
 interface Place {
   readonly waiting: WaitContext
-  readonly outcome: Promise<KeyOwnership>
+  readonly outcome: Promise<unknown>
 }
 
 interface Caller {
@@ -32,7 +31,7 @@ interface Caller {
   /** The queue's `highestToken` at the time of the call. */
   readonly tokenFloor: number
   readonly waiting: WaitContext
-  resolve(outcome: Promise<KeyOwnership>): void
+  resolve(outcome: Promise<unknown>): void
 }
 
 /** Both lists are oldest first. Each caller waits for the place with the same index. */
@@ -68,13 +67,13 @@ export function recordGrant(session: SessionLease, label: string, token: number)
  * @param groupId equal for callers whose attempts are interchangeable.
  * @param attempt acquires the lock, or leaves the queue and rejects when its wait ends.
  */
-export function waitInSharedPlace(
+export function waitInSharedPlace<Held>(
   session: SessionLease,
   label: string,
   groupId: string,
   callerWait: WaitContext,
-  attempt: (waiting: WaitContext, reads?: PlaceReads) => Promise<KeyOwnership>,
-): Promise<KeyOwnership> {
+  attempt: (waiting: WaitContext, reads?: PlaceReads) => Promise<Held>,
+): Promise<Held> {
   if (callerWait.hasEnded) return attempt(callerWait)
   const waiting = new WaitContext(session, {}, 'A place in a queue')
   const queues = queuesBySession.get(session) ?? new Map<string, Queue>()
@@ -108,8 +107,13 @@ export function waitInSharedPlace(
     if (index >= 0) assign(index, index)
   }
   place.outcome.then(onSettled, onSettled)
-  return new Promise((resolve) => {
-    const caller = { number, tokenFloor, resolve, waiting: callerWait }
+  return new Promise<Held>((resolve) => {
+    const caller: Caller = {
+      number,
+      tokenFloor,
+      resolve: resolve as Caller['resolve'],
+      waiting: callerWait,
+    }
     callers.push(caller)
     places.push(place)
     callerWait.setObstacle(() => places[callers.indexOf(caller)]?.waiting.obstacle)

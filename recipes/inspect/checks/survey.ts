@@ -14,7 +14,7 @@ import {
   parseMemberId,
   readEndpoint,
 } from './endpoint-reading.js'
-import { surveyUsers, type UsersSurvey } from './users.js'
+import { surveyUsers, type UsersSurvey } from './users-reading.js'
 
 /** Upper bound on the members that are asked besides the given endpoints. */
 const DISCOVERED_MAX = 32

@@ -1,58 +1,11 @@
-/** Reads what each user has, and checks it against the user's limits. */
+/** Checks what each user has against the user's limits. */
 
-import type { Client, RequestOptions } from '../../../client/index.js'
-import { LIMIT_NAMES, Maintenance, type UserUsage } from '../../../client/internal.js'
+import { LIMIT_NAMES, type UserUsage } from '../../../client/internal.js'
 import type { Outcome } from './report.js'
-import type { Survey, SurveyedMember } from './survey.js'
+import type { Survey } from './survey.js'
 
 /** Use of a limit, in percent, from which a check warns, and from which writes no longer fit. */
 const PERCENT = { warning: 80, error: 99 }
-
-/** What a member reports about the users. etcd and older members report none. */
-export interface UsersReading {
-  /** Whether that member applies the limits. */
-  readonly isIsolated: boolean
-  /** Largest first. */
-  readonly usages: readonly UserUsage[]
-}
-
-/** Asks the member in use. Rejects with the client's errors. */
-export async function readUsers(client: Client, request?: RequestOptions): Promise<UsersReading> {
-  const options = { ...request, intent: 'read' } as const
-  return toReading(await client.rpc(Maintenance.status, { asksAboutUsers: true }, options))
-}
-
-function toReading(status: { userUsages: UserUsage[]; isolatesUsers: boolean }): UsersReading {
-  const usages = status.userUsages.sort((a, b) => b.bytes - a.bytes)
-  return { isIsolated: status.isolatesUsers, usages }
-}
-
-/** What is known about users and their limits. */
-export interface UsersSurvey {
-  readonly readings: ReadonlyMap<bigint, UsersReading>
-  /** Known only to root. */
-  readonly roles: readonly string[] | undefined
-}
-
-/** Asks each of the members, which apply limits by their own flags and versions. Never rejects. */
-export async function surveyUsers(
-  members: readonly SurveyedMember[],
-  request: RequestOptions,
-): Promise<UsersSurvey> {
-  const asked = members.filter(({ status }) => status?.leader && !status.isLearner)
-  const readings = new Map<bigint, UsersReading>()
-  const read = async ({ id, reading }: SurveyedMember) => {
-    const { client, endpoint } = reading!
-    const status = await client.maintenance.probe(endpoint, request).readUsers()
-    // An address can stand for several members.
-    readings.set(status.header?.memberId ?? id, toReading(status))
-  }
-  const [roles] = await Promise.all([
-    asked[0]?.reading?.client.auth.roles.list(request).catch(() => undefined),
-    Promise.allSettled(asked.map(read)),
-  ])
-  return { readings, roles }
-}
 
 /** Checks that users have limits, and room below them. */
 export function* checkUsers({ members, users, isAuthEnabled }: Survey): Iterable<Outcome> {
