@@ -31,7 +31,8 @@ async function deploy(count: number): Promise<void> {
   const registry = new Registry(client, `r${count}`)
   const key = (i: number) => `${registry.prefix}/s/${(i * 7_919) % 100_003}`
   const put = (i: number) => op.put(key(i), `{"Addr":"h:${i + 1}"}`)
-  const service = registry.service('s')
+  // Probes would look up the made-up host.
+  const service = registry.service('s', { protectThreshold: false })
   await service.ready()
   checkAll(service, () => true, { everyMs: 1e9 })
   let changes = 0

@@ -3,13 +3,21 @@
 import { connect } from 'node:net'
 import { afterLookup } from '../../../client/internal.js'
 import type { Dial, LinkListener } from '../presence/probe.js'
+import { createProbeLookup } from './probe-lookups.js'
 
 /** Idle time before TCP keepalives begin. Ten more seconds without a reply end the connection. */
 export const KEEP_ALIVE_MS = 1_000
 
 /** A {@link Dial} whose connections do not keep the process alive. */
 export const dialTcp: Dial = ({ address: host, port }, events) => {
-  const socket = connect({ host, port, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS })
+  const { lookup, cancel } = createProbeLookup()
+  const socket = connect({
+    host,
+    port,
+    lookup,
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_MS,
+  })
   const end = (cause: Parameters<LinkListener['onEnd']>[0]) => {
     if (isOver) return
     destroy()
@@ -17,6 +25,7 @@ export const dialTcp: Dial = ({ address: host, port }, events) => {
   }
   const destroy = () => {
     isOver = true
+    cancel()
     socket.destroy()
   }
   let isOver = false
