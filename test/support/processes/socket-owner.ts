@@ -5,7 +5,8 @@
  *     /proc/<pid>/fd/*    the inodes that a process has open, as `socket:[<inode>]`
  */
 
-import { readdir, readFile, readlink } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
+import { readdir, readlink } from 'node:fs/promises'
 
 const LOCAL = 1
 const REMOTE = 2
@@ -20,15 +21,19 @@ export async function findSocketOwner(
   toPort: number,
   processes: ReadonlyMap<string, number>,
 ): Promise<string | undefined> {
-  const inode = await findInode(port, toPort)
+  const inode = findInode(port, toPort)
   if (inode === undefined) return undefined
   for (const [name, pid] of processes)
     if ((await listSockets(pid)).includes(`socket:[${inode}]`)) return name
   return undefined
 }
 
-async function findInode(port: number, toPort: number): Promise<string | undefined> {
-  const rows = (await readFile('/proc/net/tcp', 'utf8')).split('\n').slice(1)
+/**
+ * An asynchronous read would take a turn of the event loop for every 4 KiB. On a busy machine with
+ * many sockets, that is longer than a member waits for a connection.
+ */
+function findInode(port: number, toPort: number): string | undefined {
+  const rows = readFileSync('/proc/net/tcp', 'utf8').split('\n').slice(1)
   const columns = rows.map((row) => row.trim().split(/\s+/))
   return columns.find(
     (column) => parsePort(column[LOCAL]) === port && parsePort(column[REMOTE]) === toPort,
