@@ -9,8 +9,16 @@ const { waitForLock } = createRequire(import.meta.url)('fs-native-extensions') a
   waitForLock(descriptor: number): Promise<void>
 }
 
+/** Each wait for a lock takes a thread of the pool, which the holder needs too. */
+const builds = new Map<string, Promise<void>>()
+
 /** Creates a directory and lets `build` fill it, unless an earlier call has completed that. */
-export async function buildOnce(directory: string, build: () => Promise<unknown>): Promise<void> {
+export function buildOnce(directory: string, build: () => Promise<unknown>): Promise<void> {
+  if (!builds.has(directory)) builds.set(directory, buildUnderLock(directory, build))
+  return builds.get(directory)!
+}
+
+async function buildUnderLock(directory: string, build: () => Promise<unknown>): Promise<void> {
   await mkdir(directory, { recursive: true })
   const lock = await open(join(directory, 'lock'), 'a+')
   try {
