@@ -11,6 +11,7 @@
  * A node requests readings when it joins, after its clock has stepped, when most clocks appear to
  * be behind, and once an hour. Up to {@link RESPONDERS_MAX} nodes respond by rewriting their
  * records. The readings of other nodes may be old, so they count only if their bounds are narrow.
+ * Only members take part, because standby nodes run no jobs.
  */
 
 import type { Clock } from '../../../client/index.js'
@@ -33,7 +34,10 @@ const RESPONDERS_MAX = 4
 /** Time to wait for responses after joining, in milliseconds. */
 const RESPONSE_TIMEOUT_MS = 1_000
 const REQUEST_INTERVAL_MS = 3_600_000
-/** Delay between requests caused by a clock that appears to be behind, in milliseconds. */
+/**
+ * Delay between requests caused by a clock that appears to be behind, in milliseconds. It doubles
+ * while they settle nothing.
+ */
 const RECHECK_INTERVAL_MS = 10_000
 /**
  * In a group of two nodes, a clock that is ahead by more than this is not corrected, because either
@@ -72,6 +76,10 @@ export class GroupClock {
   #requestRevision = 0
   /** When a clock that appeared to be behind last caused a request. */
   #recheckedMs = Number.NEGATIVE_INFINITY
+  /** Number of such requests since the clocks were last known to agree. */
+  #rechecks = 0
+  /** The last record of this node that has come back, and how long that took. */
+  #echo = { revision: 0, delayMs: 0 }
 
   constructor(node: string, clock: Clock, put: () => void) {
     this.#node = node
@@ -120,6 +128,10 @@ export class GroupClock {
   /** Whether all nodes have responded to the last request, or its timeout has passed. */
   get isCompared(): boolean {
     if (this.#clock.now() >= this.#requestedMs + RESPONSE_TIMEOUT_MS) return true
+    return this.#hasResponses
+  }
+
+  get #hasResponses(): boolean {
     if (this.#requestRevision === 0) return false
     return this.#responders.every(
       (name) => this.#readings.get(name)!.reading.seen >= this.#requestRevision,
@@ -155,13 +167,14 @@ export class GroupClock {
     this.#putRecord()
   }
 
-  /** Discards all readings, because revisions start over when the store is replaced. */
+  /** Discards all readings, when the store is replaced or the node is no longer a member. */
   reset(): void {
     this.#readings.clear()
     this.#bounds.clear()
     this.#responders = []
     this.#skew = undefined
     this.#writes.length = 0
+    this.#echo = { revision: 0, delayMs: 0 }
     this.#seenRevision = 0
     this.#isRequestDue = true
   }
@@ -171,11 +184,22 @@ export class GroupClock {
     const nowMs = this.#clock.now()
     if (!this.#isRequestDue && nowMs >= this.#requestedMs + REQUEST_INTERVAL_MS)
       this.requestReadings()
-    if (!this.#hasChanged || !this.isCompared) return
+    if (!this.#hasChanged || this.#expectsResponses(nowMs)) return
     this.#hasChanged = false
-    if (nowMs < this.#recheckedMs + RECHECK_INTERVAL_MS || !this.#needsRecheck()) return
-    if (!this.#isRequestDue) this.#recheckedMs = nowMs
-    this.requestReadings()
+    const pauseMs = RECHECK_INTERVAL_MS * 2 ** Math.max(0, this.#rechecks - 1)
+    if (!this.#needsRecheck()) this.#rechecks = 0
+    else if (nowMs >= this.#recheckedMs + pauseMs) {
+      this.#recheckedMs = nowMs
+      this.#rechecks++
+      this.requestReadings()
+    }
+  }
+
+  /** A response takes about twice as long as the echo of the request. */
+  #expectsResponses(nowMs: number): boolean {
+    const { revision, delayMs } = this.#echo
+    if (this.#requestRevision === 0 || revision < this.#requestRevision) return true
+    return !this.#hasResponses && nowMs < this.#requestedMs + RESPONSE_TIMEOUT_MS + 2 * delayMs
   }
 
   /** Applies the records of all nodes; unchanged ones are ignored. */
@@ -191,7 +215,15 @@ export class GroupClock {
     const asking: string[] = []
     for (const [name, { value, modRevision }] of members) {
       const { clock: reading } = value
-      if (reading === undefined || name === this.#node) continue
+      if (reading === undefined) continue
+      if (name === this.#node) {
+        if (modRevision !== this.#echo.revision)
+          this.#echo = {
+            revision: modRevision,
+            delayMs: Math.max(0, this.#clock.wall() - reading.atMs),
+          }
+        continue
+      }
       const before = this.#readings.get(name)?.reading
       if (before?.atMs === reading.atMs && before.seen === reading.seen) continue
       hasOtherNodes ||= before === undefined
@@ -209,7 +241,7 @@ export class GroupClock {
     this.#order = new RendezvousOrder([...this.#readings.keys(), this.#node])
     this.#responders = this.#respondersFor(this.#node)
     this.#skew = undefined
-    if (this.#responders.some((name) => !before.includes(name)))
+    if (this.#rechecks <= 1 && this.#responders.some((name) => !before.includes(name)))
       this.#recheckedMs = Number.NEGATIVE_INFINITY
   }
 
@@ -241,12 +273,16 @@ export class GroupClock {
     this.#skew = undefined
   }
 
-  /** Whether most clocks appear to be behind the corrected time. Their readings may just be old. */
+  /**
+   * Whether most clocks appear to be behind the corrected time, by more than a slow cluster explains.
+   * Their readings may just be old.
+   */
   #needsRecheck(): boolean {
     const ownMs = this.#clock.wall() - this.#clock.now() - Math.max(0, this.skewMs())
     const all = this.#listCountedBounds()
     const lows = all.map(({ lowMs }) => lowMs)
-    return findMajorityOffsetMs(lows, ownMs) < ownMs - SKEW_MS_MIN && !all.every(isNarrow)
+    const behindMs = ownMs - findMajorityOffsetMs(lows, ownMs)
+    return behindMs > SKEW_MS_MIN + this.#echo.delayMs && !all.every(isNarrow)
   }
 
   #isPairTooFar(aheadMs: number): boolean {
