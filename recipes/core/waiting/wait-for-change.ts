@@ -14,6 +14,9 @@ export interface WatchTarget {
   readonly matters?: ((event: WatchEvent) => boolean) | undefined
 }
 
+/** What ends a wait. Without `throwIfEnded`, it throws the reason of the signal. */
+type Waiting = Pick<WaitContext, 'client' | 'signal'> & Partial<Pick<WaitContext, 'throwIfEnded'>>
+
 /** Delay before a failed watch is retried, in milliseconds. */
 const RETRY_MS = 100
 
@@ -37,11 +40,11 @@ export async function retryWhileWaiting<T>(
  * @throws the error that ended the wait, or one that is not transient.
  */
 export async function waitForChange(
-  waiting: WaitContext,
+  waiting: Waiting,
   watched: readonly WatchTarget[],
   revision: number,
 ): Promise<void> {
-  waiting.throwIfEnded()
+  throwIfEnded(waiting)
   const { client, signal } = waiting
   const watchers: Watcher[] = []
   try {
@@ -63,8 +66,13 @@ export async function waitForChange(
  *
  * @throws the error that ended the wait, or the watch's error if a retry cannot help.
  */
-export async function pauseAfterWatchError(waiting: WaitContext, error: unknown): Promise<void> {
-  waiting.throwIfEnded()
+export async function pauseAfterWatchError(waiting: Waiting, error: unknown): Promise<void> {
+  throwIfEnded(waiting)
   if (!hasCode(error, 'compacted') && !isTransient(error)) throw error
   await sleep(waiting.client.clock, RETRY_MS, waiting.signal)
+}
+
+function throwIfEnded(waiting: Waiting): void {
+  if (waiting.throwIfEnded === undefined) waiting.signal.throwIfAborted()
+  else waiting.throwIfEnded()
 }

@@ -32,7 +32,7 @@
  *     status/limits             see `Queue.setLimits`
  *     status/removed            the keys that the last change by id has deleted; expires
  *
- * A worker watches its own two keys, the pause and `control/`:
+ * A worker watches its own two keys, the pause and `control/`; see also ../worker/role-watch.ts:
  *
  *     offer/<worker>            more items that it may claim
  *     control/dispatcher, control/deputy

@@ -26,6 +26,7 @@ import { getCount, getKeyValues } from '../store/responses.js'
 import { SequencedKey } from '../store/sequenced-key.js'
 import { watchAll } from '../store/watch-all.js'
 import { OfferList } from './offer-list.js'
+import { FEW_WORKERS_MAX, watchRoles } from './role-watch.js'
 
 /** What a membership needs from its worker. */
 export interface MembershipListener {
@@ -63,6 +64,8 @@ export class Membership {
   readonly #stopListening: () => void
   #role: Role | undefined
   #leaving: Promise<void> | undefined
+  /** Whether role-watch.ts follows the roles. */
+  #isOneOfMany = false
 
   constructor(session: Session, keys: QueueKeys, listener: MembershipListener) {
     this.id = createNonce(session.client)
@@ -106,11 +109,15 @@ export class Membership {
       onFailure: listener.onFailure,
     })
     this.#role = role
-    const onFailure = (error: unknown) => {
-      if (!isTransient(error) || session.client.closed) listener.onFailure(error)
+    this.#keepWatching(() => this.#watch(role))
+  }
+
+  #keepWatching(pass: () => Promise<void>): void {
+    const { client } = this.session
+    void keepWatching(client, this.signal, pass, (error) => {
+      if (!isTransient(error) || client.closed) this.#listener.onFailure(error)
       return true
-    }
-    void keepWatching(session.client, signal, () => this.#watch(role), onFailure)
+    })
   }
 
   /** Ends the membership, and with it all claims. */
@@ -154,14 +161,19 @@ export class Membership {
     const [{ keys, signal, offers }, listener] = [this, this.#listener]
     const { client } = this.session
     const [paused, control] = [keys.one('live/paused'), keys.all('control')]
-    const txn = client.txn().if(this.guard).then(op.get(paused), op.get(control))
+    const workers = op.get(keys.all('status/worker'), { countOnly: true })
+    const txn = client.txn().if(this.guard).then(op.get(paused), op.get(control), workers)
     const { succeeded, responses, revision } = await txn.commit({
       ...limitToSession(this.session),
       signal,
     })
     if (!succeeded) return this.lose('deleted')
     role.updateAll(getKeyValues(responses[1]), revision)
-    if (!this.isReady) void role.run()
+    if (!this.isReady) {
+      void role.run()
+      this.#isOneOfMany = getCount(responses[2]) > FEW_WORKERS_MAX
+      if (this.#isOneOfMany) this.#keepWatching(() => watchRoles(this, role))
+    }
     this.isReady = true
     offers.end()
     this.#setPaused(getCount(responses[0]) > 0)
@@ -178,7 +190,7 @@ export class Membership {
     }
     await watchAll(client, revision, signal, [
       [keys.in('offer', this.id), onOffers],
-      [control, onControl],
+      [this.#isOneOfMany ? keys.one('control/cancelled') : control, onControl],
       [paused, (events) => events.length > 0 && this.#setPaused(events.at(-1)!.type === 'put')],
       [this.key, (events) => events.length > 0 && this.lose('deleted'), 'no-put'],
     ])
