@@ -2,8 +2,9 @@
  * Distributed cron: jobs are stored in the cluster, and the nodes in a group share the work of
  * running them.
  *
- * Every node registers itself with a lease, and watches the records of its group (worker/worker.ts). All
- * nodes compute the same assignment of jobs to nodes. When a tick, a scheduled time of a job, is
+ * Every node registers itself with a lease. The members watch the records of the group
+ * (worker/worker.ts), and further nodes stand by (worker/node-role.ts). All members compute the same
+ * assignment of jobs to members. When a tick, a scheduled time of a job, is
  * due, the responsible node claims it in one transaction, which also stores it as the last handled
  * tick, so no tick is claimed twice (worker/claim.ts). If a due tick has not been claimed after
  * `standInMs`, another node takes over.
@@ -114,7 +115,7 @@ export interface CronOptions extends ReleaseOptions, Pick<SessionOptions, 'block
   readonly prefix?: string
   /**
    * Upper bound on the runs that are active on this node at the same time. Further runs wait for
-   * this or another node, and are not missed. Default: no limit.
+   * this or another node, and are not missed. A node with a limit never stands by. Default: no limit.
    *
    * For later ticks of the same job, a waiting run counts as active, and `overlap` applies. If
    * `put` changes the schedule, `runAtMs` or `runInMs` while a tick waits, the tick is skipped,
@@ -586,7 +587,7 @@ export class Cron implements AsyncDisposable {
     const { job, warnings } = toPlainJob(given)
     return runInOrder(this.client, this.#keys.job(job.name), 'exclusive', options, async (left) => {
       const { isWritten, revision, isDelayIgnored } = await this.#jobStore.put(job, onlyNew, left)
-      this.#ownJobs.add(job.name, revision)
+      this.#ownJobs.add(job.name, revision, isWritten)
       for (const warning of warnings) this.#reporter.warnOnce(warning, `Job '${job.name}'`)
       if (isDelayIgnored) this.#reporter.warnOnce(DELAY_IGNORED, `Job '${job.name}'`)
       return isWritten

@@ -8,6 +8,7 @@ import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, parseJobKey, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
+import { listNodeRanges } from '../cron/store/read-group.js'
 import type { RunRecord } from '../cron/store/records.js'
 import {
   Catalog,
@@ -72,7 +73,8 @@ export class JobReader {
       for (const { kvs } of found[i]!) for (const kv of kvs) index.put(kv)
       const paused = findActivePause(index, WHOLE_GROUP)
       const [name, jobs] = [this.#catalog.toName(path), found[i]![0]!.count]
-      return { name, path, jobs, nodes: [...index.members.keys()], paused }
+      const nodes = [...index.members.keys(), ...index.standbys.map(({ node }) => node)].sort()
+      return { name, path, jobs, nodes, paused }
     })
     return { items, next }
   }
@@ -221,7 +223,7 @@ export class JobReader {
 }
 
 function toGroupReads(keys: CronKeys): Read[] {
-  return [[{ prefix: keys.member('') }, RECORDS], [keys.pause(WHOLE_GROUP)]]
+  return [...listNodeRanges(keys).map((range): Read => [range, RECORDS]), [keys.pause(WHOLE_GROUP)]]
 }
 
 /** The first read is for the last run. */

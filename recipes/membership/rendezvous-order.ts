@@ -61,6 +61,11 @@ export class RendezvousOrder {
     checkBytes(key, 'key')
     checkInteger(n, 'The number of owners', 1)
     const keyHash = xxh64(key)
+    if (n >= this.#members.length)
+      return this.#members
+        .map(({ id, weight, hash }) => ({ id, score: rendezvousScore(hash, keyHash, weight) }))
+        .sort((a, b) => (isBefore(a.score, a.id, b) ? -1 : 1))
+        .map(({ id }) => id)
     const best: { readonly id: string; readonly score: number }[] = []
     for (const { id, weight, hash } of this.#members) {
       const score = rendezvousScore(hash, keyHash, weight)

@@ -36,6 +36,15 @@ const using =
 
 const hold = (lock: { using(work: () => Promise<void>): Promise<unknown> }, { clock }: Client) =>
   lock.using(() => sleep(clock, 5))
+
+/** Starts an instance of a service with five jobs. */
+async function startInstance(client: Client) {
+  const app = new recipes.Coordinator({ client, service: 'x' })
+  const schedule = (job: string) => app.schedule(job, '0 6 29 2 *', nothing)
+  for (const job of ['poll', 'invoices', 'reports', 'cleanup']) await schedule(job)
+  return { app, cron: await schedule('sweep') }
+}
+
 const counter = using(
   (client) => new recipes.Counter(client, 'x'),
   (one) => one.add(),
@@ -334,7 +343,7 @@ export const FLEET_ROWS: readonly FleetRow[] = [
   },
   { name: 'queue, upsert', isBurst: true, requests: 9, events: 2, start: upsert },
   { name: 'queue, upsert on etcd', server: 'etcd', requests: 7, events: 2, start: upsert },
-  // Every node hears of all work, although it has not asked to.
+  // With a job for each node, all nodes are members, and hear of all work.
   {
     name: 'cron',
     isBurst: true,
@@ -346,6 +355,26 @@ export const FLEET_ROWS: readonly FleetRow[] = [
       await cron.put({ name: `job${i}`, handler: 'work', schedule: '0 6 29 2 *' })
       await cron.start()
       return () => cron.trigger(`job${i}`)
+    },
+  },
+  {
+    name: 'cron, a run in a service',
+    isBurst: true,
+    requests: 12,
+    events: 70,
+    start: using(startInstance, ({ cron }) => cron.trigger('sweep', { overlap: 'allow' })),
+  },
+  {
+    name: 'cron, a restart of a service',
+    isBurst: true,
+    requests: 70,
+    events: 300,
+    async start(client) {
+      let { app } = await startInstance(client)
+      return async () => {
+        await app.close()
+        ;({ app } = await startInstance(client))
+      }
     },
   },
 ]

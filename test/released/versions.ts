@@ -55,13 +55,14 @@ export async function startService(
   version: Version,
   { endpoints }: { readonly endpoints: string[] },
   options: ConnectOptions = {},
+  instance: string = version,
 ): Promise<recipes.Coordinator> {
   const { Coordinator } =
     version === 'today' ? recipes : await (await buildReleased(version)).importRecipes()
   const clientOptions = { log: silentLog, timeoutMs: PATIENT_MS, ...options }
   const app = new Coordinator({
     service: 'orders',
-    instance: version,
+    instance,
     ttlSeconds: 60,
     endpoints,
     clientOptions,

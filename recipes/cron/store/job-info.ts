@@ -25,7 +25,7 @@ export interface JobInfo {
   readonly paused: PauseRecord | undefined
   /** Next tick, in milliseconds since 1970; undefined if there is none or the job is paused. */
   readonly nextMs: number | undefined
-  /** Nodes that can run the job; the first is responsible. */
+  /** Nodes that can run the job; the first is responsible, and standby nodes come last. */
   readonly nodes: readonly string[]
   /**
    * Last handled tick and tick counts, by lane. A job has one lane, whose name is empty, or several

@@ -154,7 +154,10 @@ export class JobStore {
   /** Returns every job with its state, sorted by name. */
   async list(options: RequestOptions): Promise<JobInfo[]> {
     const { clock } = this.#client
+    // A node that becomes a member between the two reads is in both.
+    const { kvs } = await this.#client.kv.getAll(this.#keys.standbys, pickRequestOptions(options))
     const { index } = await readGroup(this.#client, this.#keys, options)
+    for (const kv of kvs) index.put(kv)
     const nowMs = clock.wall()
     const slices = new Slices(clock)
     await slices.next()

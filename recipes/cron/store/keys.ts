@@ -3,11 +3,13 @@
  *
  * | key | value | deleted |
  * | --- | --- | --- |
+ * | `@standby/<kind>/<rank>` | a running node that is no member | with its lease |
+ * | `@writes/<nonce>` | number of a node's last registration; cancels earlier ones that are still on their way | with its lease |
  * | `fence` | empty; written to cancel puts of jobs and runs that are still on their way | never |
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `history/<job>@dropped/<time>-<cause>` | ticks that did not run | with the runs after them |
  * | `jobs/<job>` | the job | by `remove` |
- * | `members/<node>` | a running node | with its lease |
+ * | `members/<node>` | a running node to which jobs are assigned | with its lease |
  * | `members/<node>+<lease>-<n>` | jobs that it has just declared | when its record lists them |
  * | `open/<lane>/<run>` | a waiting or active run | when the run ends |
  * | `paused/<job>`, `paused/@group` | whether it is paused, and why | by `remove` |
@@ -19,15 +21,14 @@
  * lanes. The name of a run is its scheduled time in 15 digits, followed by a suffix if it was not
  * started by the schedule.
  *
- * The fence and the history sort before all other keys, so a single range contains everything that
- * nodes watch.
+ * The keys from `jobs/` on form a single range, which members watch.
  */
 
 import type { Range } from '../../../client/index.js'
 import { checkName, checkSegment } from '../../core/checks/names.js'
 import type { DroppedSeries } from './dropped-ticks.js'
 
-/** Kinds of keys that nodes watch: all except the history. */
+/** Kinds of keys that members watch. */
 export type LiveKind = 'jobs' | 'members' | 'open' | 'paused' | 'runs' | 'states'
 
 /** A parsed key. */
@@ -56,8 +57,10 @@ export class CronKeys {
   readonly group: string
   /** The prefix and the group. */
   readonly path: string
-  /** All keys except for the history. */
+  /** The keys that members watch. */
   readonly live: Range
+  /** The records of all standby nodes. */
+  readonly standbys: { readonly prefix: string }
   /** The markers of all active runs. */
   readonly markers: Range
   /** Prefix of all waiting and active runs. */
@@ -78,11 +81,20 @@ export class CronKeys {
     this.fence = `${this.#root}fence`
     this.openPrefix = `${this.#root}open/`
     this.markers = { prefix: `${this.#root}runs/` }
+    this.standbys = { prefix: `${this.#root}@standby/` }
     this.live = { from: `${this.#root}history0`, to: `${prefix}/${group}0` }
   }
 
   member(node: string): string {
     return `${this.#root}members/${node}`
+  }
+
+  standby(kind: string, rank: string): string {
+    return `${this.standbys.prefix}${kind}/${rank}`
+  }
+
+  lastWrite(nonce: string): string {
+    return `${this.#root}@writes/${nonce}`
   }
 
   /** Prefix of the additions to a node's record that have this lease. */

@@ -10,7 +10,7 @@ import { type JobRecord, jobCodec } from './job.js'
 import type { CronKeys, KeyParts, LaneId } from './keys.js'
 import { parseLaneName, WHOLE_GROUP } from './keys.js'
 import { listPeriods } from './pause-record.js'
-import { Placement } from './placement.js'
+import { type NodeCapabilities, Placement } from './placement.js'
 import {
   type AdditionRecord,
   type MarkerRecord,
@@ -48,8 +48,10 @@ export const NO_RUNS: ReadonlyMap<string, never> = new Map<string, never>()
 /** Records of one group. */
 export class LiveIndex {
   readonly jobs = new Map<string, IndexedJob>()
-  /** The records of the nodes, with their additions merged in. */
+  /** The records of the members, with their additions merged in. */
   readonly members = new Map<string, StoredRecord<MemberRecord>>()
+  /** The records of the standby nodes, if they have been read. Members do not watch them. */
+  readonly #standbys = new Map<string, MemberRecord>()
   readonly #pauses = new Map<string, StoredRecord<StoredPause>>()
   /** Keyed by job. */
   readonly #lanes = new Map<string, readonly LaneRecords[]>()
@@ -86,11 +88,11 @@ export class LiveIndex {
    */
   put(kv: KeyValue, isEvent = false): KeyParts | undefined {
     const parts = this.#keys.parse(kv.keyString)
-    if (parts === undefined) return undefined
     try {
-      this.#put(parts, kv, isEvent)
+      if (parts !== undefined) this.#put(parts, kv, isEvent)
+      else if (kv.keyString.startsWith(this.#keys.standbys.prefix)) this.#putStandby(kv)
     } catch (error) {
-      this.#delete(parts)
+      if (parts !== undefined) this.#delete(parts)
       this.#onInvalidRecord(error)
     }
     return parts
@@ -106,12 +108,15 @@ export class LiveIndex {
   /** Assigns jobs to the current nodes. */
   get placement(): Placement {
     this.#placement ??= new Placement(
-      [...this.members].map(([name, { value }]) => [
-        name,
-        { tags: value.tags ?? {}, handlers: new Set(value.handlers) },
-      ]),
+      [...this.members].map(([name, { value }]) => [name, toCapabilities(value)]),
+      this.standbys.map((record) => [record.node, toCapabilities(record)]),
     )
     return this.#placement
+  }
+
+  /** The standby nodes that have been read. The key of a node's earlier process does not count. */
+  get standbys(): MemberRecord[] {
+    return [...this.#standbys.values()].filter(({ node }) => !this.members.has(node))
   }
 
   /** Returns the pauses of the job and of the group. */
@@ -153,6 +158,12 @@ export class LiveIndex {
         lane.openRuns = setRun(lane.openRuns, run, toStoredRecord(kv, openRunCodec))
       else lane.markers = setRun(lane.markers, run, this.#toMarker(kv, isEvent))
     }
+  }
+
+  #putStandby(kv: KeyValue): void {
+    const record = kv.json<MemberRecord>()
+    this.#standbys.set(record.node, record)
+    this.#changeMembers()
   }
 
   #putMember(name: string, stored: StoredRecord<MemberRecord | AdditionRecord>): void {
@@ -246,6 +257,10 @@ export class LiveIndex {
     }
     return lane
   }
+}
+
+function toCapabilities({ tags, handlers }: MemberRecord): NodeCapabilities {
+  return { tags: tags ?? {}, handlers: new Set(handlers) }
 }
 
 function setRun<T>(runs: ReadonlyMap<string, T>, name: string, record: T): Map<string, T> {

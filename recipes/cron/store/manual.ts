@@ -18,7 +18,7 @@ import { checkOverlap } from './check-job.js'
 import { DEFAULTS, type OverlapOption, toStoredSpelling } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
 import type { IndexedJob } from './live-index.js'
-import { readJob } from './read-group.js'
+import { listNodeRanges, readJob } from './read-group.js'
 import type { OpenRunRecord, RunCause } from './records.js'
 import { retryUnknownOutcome } from './requests.js'
 import { compareFence, settlePut } from './unanswered-put.js'
@@ -114,9 +114,7 @@ export async function backfillRuns(
 async function readLanes(client: Keyspace, keys: CronKeys, name: string, options: RequestOptions) {
   let { job, index, revision } = await readJob(client, keys, name, options)
   if (job.value.nodes === 'all')
-    ({ job, index, revision } = await readJob(client, keys, name, options, [
-      { prefix: keys.member('') },
-    ]))
+    ({ job, index, revision } = await readJob(client, keys, name, options, listNodeRanges(keys)))
   const names = [...index.placement.assign(job.value).lanes.keys()]
   if (names.length > 0) return { job, revision, lanes: names.map((lane) => ({ job: name, lane })) }
   throw new ConclaveError(

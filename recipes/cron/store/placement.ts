@@ -1,8 +1,8 @@
 /**
  * Assigns the lanes of jobs to nodes. Each lane handles the ticks of its job independently.
  *
- * Every node computes the same result: a rendezvous hash of the job's name orders the nodes that
- * have its handler and tags. When a node joins or leaves, only its own share of the jobs moves.
+ * Every node computes the same result: a rendezvous hash of the job's name orders the members that
+ * have its handler and tags. When one joins or leaves, only its own share of the jobs moves.
  *
  * | `nodes` | lanes | nodes of a lane, in order |
  * | --- | --- | --- |
@@ -35,22 +35,28 @@ export interface Assignment {
   readonly lanes: ReadonlyMap<string, Workers>
 }
 
+type NamedNodes = readonly (readonly [string, NodeCapabilities])[]
+
 /** Upper bound on the sets of nodes whose hashes are kept. */
 const ORDERS_MAX = 1_000
 
 /** Assigns jobs to one set of nodes. Keeps nothing per job. */
 export class Placement {
-  readonly #nodes: readonly (readonly [string, NodeCapabilities])[]
+  readonly #nodes: NamedNodes
+  readonly #standbys: NamedNodes
   readonly #orders = new Map<string, RendezvousOrder>()
 
-  constructor(nodes: Iterable<readonly [string, NodeCapabilities]>) {
-    this.#nodes = [...nodes]
+  /** @param standbys come after the members. They become members if a job needs them. */
+  constructor(members: NamedNodes, standbys: NamedNodes) {
+    this.#nodes = members
+    this.#standbys = standbys
   }
 
   /** Returns the lanes of a job and their nodes. */
   assign(job: JobRecord): Assignment {
-    const able = this.#nodes.filter(([, node]) => canRun(node, job)).map(([name]) => name)
-    const eligible = this.#sort(able, job.name)
+    const listAble = (nodes: NamedNodes) =>
+      nodes.filter(([, node]) => canRun(node, job)).map(([name]) => name)
+    const eligible = this.#sort(listAble(this.#nodes), job.name).concat(listAble(this.#standbys))
     return { eligible, lanes: new Map(assignLanes(job, eligible)) }
   }
 

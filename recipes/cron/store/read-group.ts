@@ -1,4 +1,4 @@
-/** Reads the records of a whole group, or only those of one job. */
+/** Reads the records of a whole group, of its nodes, or of one job. */
 
 import {
   ConclaveError,
@@ -20,7 +20,7 @@ const KEYS_MAX = 1_000_000
 const FIRST_PAGE_KEYS = 256
 
 /**
- * Reads all records of a group except for the history, as of one revision, in slices.
+ * Reads all records that members watch, as of one revision, in slices.
  *
  * @param createIndex creates the index to fill. Called again if the revision is compacted.
  * @throws {ConclaveError} `too-many-keys`, `unavailable`, ….
@@ -55,6 +55,16 @@ export async function readGroup(
   }
 }
 
+/** Returns the ranges with the records of all nodes, members or not. */
+export function listNodeRanges(keys: CronKeys): Range[] {
+  return [{ prefix: keys.member('') }, keys.standbys]
+}
+
+/** Reads the records of all nodes, in one request. */
+export async function readNodes(client: Keyspace, keys: CronKeys): Promise<LiveIndex> {
+  return (await readRanges(client, keys, listNodeRanges(keys), {})).index
+}
+
 /**
  * Reads a job, and with it the given keys, in one request.
  *
@@ -67,7 +77,19 @@ export async function readJob(
   options: RequestOptions,
   more: readonly (string | Range)[] = [],
 ): Promise<{ readonly job: IndexedJob; readonly index: LiveIndex; readonly revision: number }> {
-  const reads: Op[] = [keys.job(name), ...more].map((range) => op.get(range))
+  const { index, revision } = await readRanges(client, keys, [keys.job(name), ...more], options)
+  const job = index.jobs.get(name)
+  if (job === undefined) throw createNoJobError(name)
+  return { job, index, revision }
+}
+
+async function readRanges(
+  client: Keyspace,
+  keys: CronKeys,
+  ranges: readonly (string | Range)[],
+  options: RequestOptions,
+) {
+  const reads: Op[] = ranges.map((range) => op.get(range))
   const { responses, revision } = await client
     .txn()
     .then(...reads)
@@ -75,9 +97,7 @@ export async function readJob(
   const index = new LiveIndex(keys)
   for (const response of responses)
     if (response.type === 'get') for (const kv of response.kvs) index.put(kv)
-  const job = index.jobs.get(name)
-  if (job === undefined) throw createNoJobError(name)
-  return { job, index, revision }
+  return { index, revision }
 }
 
 /** Creates the error for a job that does not exist. */

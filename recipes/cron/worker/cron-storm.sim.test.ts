@@ -1,6 +1,6 @@
 /**
- * Three nodes run three jobs for five minutes with random faults: lost connections, lost responses,
- * delayed requests, paused and crashed nodes, clock steps and leader changes. For every seed, no
+ * Three or twelve nodes run three jobs for five minutes with random faults: lost connections, lost responses,
+ * delayed requests, paused, crashed and replaced nodes, clock steps and leader changes. For every seed, no
  * tick may run twice or overlap with another one. Once the faults have ended, every job must run
  * regularly again.
  */
@@ -13,7 +13,10 @@ import {
   type CronNode,
   CronSimulation,
 } from '../../../test/support/simulated-cluster/cron-simulation.js'
-import type { RequestFault } from '../../../test/support/simulated-cluster/recipe-simulation.js'
+import type {
+  RequestFault,
+  Worker,
+} from '../../../test/support/simulated-cluster/recipe-simulation.js'
 
 const FAULT_PERIOD_MS = byDepth(100_000, 300_000)
 const RECOVERY_PERIOD_MS = 30_000
@@ -29,6 +32,7 @@ class FaultInjector {
   readonly #random: SeededRandom
   readonly #nodes: CronNode[] = []
   readonly heldUntilMs = new Map<number, number>()
+  readonly #killed = new Set<Worker>()
   #nodeCount = 0
   #delayedRequests: { readonly fault: RequestFault; readonly go: () => Promise<void> }[] = []
 
@@ -37,8 +41,8 @@ class FaultInjector {
     this.#random = new SeededRandom(seed)
   }
 
-  async run(): Promise<void> {
-    for (let i = 0; i < 3; i++) this.#nodes.push(this.#startNode())
+  async run(count: number): Promise<void> {
+    for (let i = 0; i < count; i++) this.#nodes.push(this.#startNode())
     const [first] = this.#nodes
     for (const job of Object.keys(JOBS))
       await this.#sim.put(first!, { name: job, schedule: '* * * * * *' })
@@ -74,7 +78,10 @@ class FaultInjector {
     const node = this.#nodes[at]!
     const { worker } = node
     const kind = this.#random.next()
-    if (kind < 0.4) {
+    if (kind < 0.08) {
+      void node.cron.close()
+      this.#nodes[at] = this.#startNode()
+    } else if (kind < 0.4) {
       const fault = FAULTS[Math.floor(this.#random.next() * FAULTS.length)]!
       void worker.injectFault('Txn', fault).then((go) => this.#delayedRequests.push({ fault, go }))
     } else if (kind < 0.5) this.#sim.cut(worker)
@@ -84,6 +91,7 @@ class FaultInjector {
     else if (kind < 0.94) worker.clock.stepWall((this.#random.next() - 0.5) * 2 * STEP_MS_MAX)
     else if (kind < 0.97) {
       this.#sim.kill(worker)
+      this.#killed.add(worker)
       this.#nodes[at] = this.#startNode()
     } else await this.#loseLeader()
     await this.#sim.run(this.#random.next() * 3_000)
@@ -99,7 +107,7 @@ class FaultInjector {
 
   #endFaults(): void {
     this.#sim.heal()
-    for (const { worker } of this.#nodes) {
+    for (const worker of this.#sim.workers.filter((one) => !this.#killed.has(one))) {
       worker.clock.resume()
       worker.clearFaults()
     }
@@ -111,13 +119,13 @@ class FaultInjector {
   }
 }
 
-describe('cron with random faults', () => {
+describe.each([3, 12])('cron with %i nodes and random faults', (count) => {
   test.each(listSeeds(1, 2))('seed %i', async (seed) => {
     const sim = await CronSimulation.start(3)
     try {
       const faults = new FaultInjector(sim, seed)
       const fromMs = sim.now
-      await faults.run()
+      await faults.run(count)
       const calls = sim.calls.map(({ context: _context, endMs: _endMs, ...call }) => ({
         ...call,
         heldUntilMs: faults.heldUntilMs.get(call.fencingToken) ?? 0,
@@ -128,9 +136,10 @@ describe('cron with random faults', () => {
       const due = { fromMs: sim.now - RECOVERY_PERIOD_MS / 2, toMs: sim.now }
       expect(checkCron(calls, { due, gapMs: 6_000 }).slice(0, 5)).toEqual([])
       expect(calls.length).toBeGreaterThan((sim.now - fromMs) / 1_000)
+      const listKeys = async (kind: RegExp) => (await sim.keys()).filter((key) => kind.test(key))
+      expect(await listKeys(/\/(members|@standby)\//)).toHaveLength(count)
       await faults.stopNodes()
-      const left = (await sim.keys()).filter((key) => /\/(open|runs|members)\//.test(key))
-      expect(left).toEqual([])
+      expect(await listKeys(/\/(open|runs|members|@standby)\//)).toEqual([])
     } finally {
       await sim.stop()
     }

@@ -22,6 +22,7 @@ import { createJobRecord } from '../store/job-record.js'
 import { createRemoveOps } from '../store/job-store.js'
 import { computeCountedUpToMs, hasSameDueTicks, TICK_OPTIONS } from '../store/job-times.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
+import { readNodes } from '../store/read-group.js'
 import type { ClaimContext } from './claim-context.js'
 import type { OwnJobs } from './own-jobs.js'
 
@@ -83,6 +84,13 @@ export class Declarations {
   *names(): Iterable<string> {
     yield* this.#declarations.keys()
     yield* this.#withdrawals.keys()
+  }
+
+  /** Whether no call waits for a job to be stored or removed. */
+  get isSettled(): boolean {
+    return (
+      this.#withdrawals.size === 0 && ![...this.#declarations.values()].some(({ isNew }) => isNew)
+    )
   }
 
   wantsFirstRun(name: string): boolean {
@@ -151,7 +159,7 @@ export class Declarations {
     if (withdrawal !== undefined) void this.#remove(context, withdrawal, touch)
     const own = this.#declarations.get(name)
     if (own === undefined) return
-    const { index, node, client } = context
+    const { index, client } = context
     const stored = index.jobs.get(name)
     if (!mayReplace(index, own, stored, wallMs)) {
       this.#accept(own, stored)
@@ -159,7 +167,7 @@ export class Declarations {
     }
     if (own.isWriting) return
     // The others would take the job for one that no node declares, and replace it again.
-    if (!index.members.get(node)?.value.declared?.includes(own.digest)) return
+    if (!isDeclared(index, own.digest)) return
     const next = stored && planReplacement(index, own, stored, wallMs)
     if (stored !== undefined && next === undefined) {
       own.waitsUntilMs ??= client.clock.now() + DUE_WAIT_MS + (stored.value.jitterMs ?? 0)
@@ -176,12 +184,12 @@ export class Declarations {
     const { client, keys, index, node } = context
     const { declaration } = withdrawal
     const { name } = declaration.job
-    const hasHandler = (member: string) => index.members.get(member)?.value.handlers.includes(name)
-    if (declaration.isWriting || hasHandler(node) !== false) return
+    if (declaration.isWriting || index.members.get(node)?.value.handlers.includes(name)) return
     declaration.isWriting = true
     try {
       const removal = client.txn().then(...createRemoveOps(keys, name))
-      if (![...index.members.keys()].some(hasHandler)) await removal.commit()
+      if (!isHandled(index, name) && !isHandled(await readNodes(client, keys), name))
+        await removal.commit()
       withdrawal.resolve()
     } catch (error) {
       if (isTransient(error) || isOutcomeUnknown(error)) return touch(name, RECHECK_MS)
@@ -257,6 +265,11 @@ function mayReplace(
 
 function isDeclared({ members }: LiveIndex, digest = ''): boolean {
   return [...members.values()].some(({ value }) => value.declared?.includes(digest))
+}
+
+function isHandled({ members, standbys }: LiveIndex, name: string): boolean {
+  const records = [...members.values()].map(({ value }) => value).concat(standbys)
+  return records.some(({ handlers }) => handlers.includes(name))
 }
 
 /** Returns what to store now. Undefined while the due ticks of the stored schedule come first. */

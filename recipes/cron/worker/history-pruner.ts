@@ -19,6 +19,7 @@ import { DEFAULTS } from '../store/job.js'
 import { computeCountedUpToMs } from '../store/job-times.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import type { Assignment } from '../store/placement.js'
+import { readNodes } from '../store/read-group.js'
 import type { ClaimContext } from './claim-context.js'
 import { createLaneView } from './lane-view.js'
 import type { LocalHistory, LocalJob } from './local-job.js'
@@ -34,11 +35,16 @@ const RETRY_MS = 5_000
 
 const FOREVER = Number.POSITIVE_INFINITY
 
+interface Request extends PruneRequest {
+  readonly history: LocalHistory
+  readonly lanes: Assignment['lanes']
+}
+
 /** Prunes the histories for which one node is responsible. */
 export class HistoryPruner {
   readonly #context: ClaimContext
   readonly #getWallMs: () => number
-  readonly #requests = new Fifo<PruneRequest & { readonly history: LocalHistory }>()
+  readonly #requests = new Fifo<Request>()
   #isWorking = false
 
   constructor(context: ClaimContext, getWallMs: () => number) {
@@ -82,7 +88,8 @@ export class HistoryPruner {
     const isNewlyDone = done !== undefined && done.revision !== history.doneRevision
     if (wallMs < history.dueMs && !isTooLong && !isNewlyDone) return history.dueMs
     const expected = history.dueMs === 0 ? FOREVER : Math.max(0, done ? history.runs : excess)
-    this.#requests.push({ job, done, history, limit: Math.min(expected + 2, PRUNED_RUNS_MAX) })
+    const limit = Math.min(expected + 2, PRUNED_RUNS_MAX)
+    this.#requests.push({ job, done, history, limit, lanes: assignment.lanes })
     history.runs = 0
     history.dueMs = FOREVER
     history.doneRevision = done?.revision ?? 0
@@ -105,7 +112,8 @@ export class HistoryPruner {
       const batch = this.#takeBatch()
       let results: PruneResult[] | undefined
       try {
-        results = await pruneHistories(client, keys, batch, this.#getWallMs())
+        if (!(await this.#hasFurtherLanes(batch)))
+          results = await pruneHistories(client, keys, batch, this.#getWallMs())
       } catch (error) {
         // The session reports an outage.
         if (!isTransient(error) && !isOutcomeUnknown(error)) reports.reportError(error)
@@ -121,6 +129,16 @@ export class HistoryPruner {
       }
     }
     this.#isWorking = false
+  }
+
+  /** Whether a job for all nodes seems done only because standby nodes are not members yet. */
+  async #hasFurtherLanes(batch: readonly Request[]): Promise<boolean> {
+    const forAll = batch.filter(({ job, done }) => done !== undefined && job.value.nodes === 'all')
+    if (forAll.length === 0) return false
+    const { placement } = await readNodes(this.#context.client, this.#context.keys)
+    return forAll.some(({ job, lanes }) =>
+      placement.assign(job.value).eligible.some((node) => !lanes.has(node)),
+    )
   }
 
   #takeBatch() {

@@ -4,7 +4,8 @@
  *
  * Each lane has an ordered list of nodes. The first one acts immediately. If the step is still
  * possible after `standInMs`, the second node takes over, after twice that time the third one, and
- * so on. None of them waits for a slow node's lease to expire.
+ * so on. None of them waits for a slow node's lease to expire. A standby node comes last, and becomes
+ * a member when it is its turn.
  */
 
 import type { Session } from '../../core/session/session.js'
@@ -24,6 +25,7 @@ import type { JobQueue } from './job-queue.js'
 import { observeStep } from './job-telemetry.js'
 import { createLaneView } from './lane-view.js'
 import type { LocalJob, LocalLane } from './local-job.js'
+import type { NodeRole } from './node-role.js'
 import type { RunTracker } from './run-tracker.js'
 import type { LaneView, Step } from './step.js'
 
@@ -65,6 +67,7 @@ export class JobProcessor {
   readonly #options: ProcessorOptions
   readonly #runs: RunTracker
   readonly #pruner: HistoryPruner
+  readonly #role: NodeRole
   readonly #onStepSettled: (job: string, retryMs: number) => void
   /** Names of the lanes in which a step is being written. No decision is made until it is. */
   readonly #writing = new Set<string>()
@@ -74,13 +77,14 @@ export class JobProcessor {
   constructor(
     context: ClaimContext,
     options: ProcessorOptions,
-    parts: { readonly runs: RunTracker; readonly pruner: HistoryPruner },
+    parts: { readonly runs: RunTracker; readonly pruner: HistoryPruner; readonly role: NodeRole },
     onStepSettled: (job: string, retryMs: number) => void,
   ) {
     this.#context = context
     this.#options = options
     this.#runs = parts.runs
     this.#pruner = parts.pruner
+    this.#role = parts.role
     this.#onStepSettled = onStepSettled
   }
 
@@ -169,7 +173,8 @@ export class JobProcessor {
     this.#runs.adopt(id, cycle.session)
     const workers = lanes.get(name) ?? []
     // Any node that can run the job may clean up a lane without nodes.
-    const rank = (workers.length > 0 ? workers : eligible).indexOf(node)
+    const order = workers.length > 0 ? workers : eligible
+    const rank = this.#role.isMember ? order.indexOf(node) : order.length
     if (rank < 0) {
       local.forgetLane(name)
       return FOREVER
@@ -191,6 +196,11 @@ export class JobProcessor {
       lane.openStep = { modRevision, sinceMs: cycle.nowMs }
     const leftMs = lane.openStep.sinceMs + rank * this.#options.standInMs - cycle.nowMs
     if (leftMs > 0) return cycle.wallMs + Math.ceil(leftMs)
+    if (!this.#role.isMember) {
+      this.#role.reportOverdueWork()
+      this.#context.scheduleCycle()
+      return FOREVER
+    }
     const hasRoom = decision.kind !== 'start' || this.canStart || this.#replacesOwnRun(decision)
     const step = hasRoom ? decision : decideWhileFull(view, wallMs)
     if (!hasRoom) cycle.queue.add('start', local)

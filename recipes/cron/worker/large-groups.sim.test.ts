@@ -1,4 +1,4 @@
-/** Groups with many nodes, and nodes with many declared jobs. */
+/** Groups with many members, and nodes with many declared jobs. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import {
@@ -6,7 +6,8 @@ import {
   CronSimulation,
 } from '../../../test/support/simulated-cluster/cron-simulation.js'
 
-const LONG_LEASE = { ttlSeconds: 600 }
+/** A node with a limit on its runs never stands by. */
+const MEMBER = { ttlSeconds: 600, concurrency: 10 }
 
 let sim: CronSimulation
 
@@ -35,7 +36,7 @@ describe('in a large group', () => {
   async function startNodes(count: number) {
     const nodes: CronNode[] = []
     for (let i = 0; i < count; i++) {
-      nodes.push(await sim.startNode(`n${i}`, {}, LONG_LEASE))
+      nodes.push(await sim.startNode(`n${i}`, {}, MEMBER))
       await sim.run(200)
     }
     await sim.run(11_000)
@@ -44,7 +45,7 @@ describe('in a large group', () => {
 
   async function replace({ cron }: CronNode) {
     await sim.settle(cron.close())
-    await sim.startNode(`next-${cron.node}`, {}, LONG_LEASE)
+    await sim.startNode(`next-${cron.node}`, {}, MEMBER)
   }
 
   test('replacing one of 40 nodes takes at most 20 writes', async () => {
@@ -56,7 +57,7 @@ describe('in a large group', () => {
     'a clock that is off by %d ms stays known through a deploy',
     async (byMs) => {
       const nodes = await startNodes(12)
-      const wrong = sim.createNode('wrong', {}, LONG_LEASE)
+      const wrong = sim.createNode('wrong', {}, MEMBER)
       wrong.worker.clock.stepWall(byMs)
       await sim.settle(wrong.cron.start())
       for (const node of nodes) {
@@ -125,4 +126,33 @@ describe('a node that declares jobs one after the other', () => {
       expect((await sim.settle(node.cron.jobs())).flatMap(({ nodes }) => nodes)).toHaveLength(21)
     },
   )
+})
+
+describe('on a slow cluster', () => {
+  test.each([1_300, 4_000])('members that hear %i ms late write nothing unasked', async (ms) => {
+    const start = (name: string) => {
+      const { worker, cron } = sim.createNode(name, {}, MEMBER)
+      worker.link.distanceMs = ms
+      void cron.start()
+      return sim.run(12_000)
+    }
+    for (let i = 0; i < 12; i++) await start(`n${i}`)
+    await sim.run(10_000)
+    const { writes } = await measure(async () => {
+      for (let i = 0; i < 3; i++) await start(`new${i}`)
+    })
+    // A node takes three writes to join, and up to five to compare clocks.
+    expect(writes).toBeLessThanOrEqual(3 * 8)
+  })
+
+  test('a clock that is ahead by more than the delay is still noticed', async () => {
+    const nodes = ['wrong', 'b', 'c'].map((name) => sim.createNode(name, {}, MEMBER))
+    nodes[0]!.worker.clock.stepWall(10_000)
+    for (const { worker, cron } of nodes) {
+      worker.link.distanceMs = 1_300
+      void cron.start()
+      await sim.run(60_000)
+    }
+    expect(sim.eventsOf(nodes[0]!, 'clock-skew').at(-1)!.byMs).toBeGreaterThan(7_000)
+  })
 })

@@ -60,11 +60,21 @@ export class LiveView {
     void this.#follow(this.#controller.signal)
   }
 
-  /** Reads all records again, because the store has been replaced. */
+  get isFollowing(): boolean {
+    return !this.#controller.signal.aborted
+  }
+
+  /** Reads all records again, and follows the group. */
   restart(): void {
     this.close()
     this.#controller = new AbortController()
     void this.#follow(this.#controller.signal)
+  }
+
+  /** Stops following the group, and discards its records. */
+  clear(): void {
+    this.close()
+    this.index = this.#createIndex()
   }
 
   /** Stops following the group. */

@@ -1,16 +1,16 @@
 /**
  * Keeps a node registered. The registration is a key with the node's lease, and is put back
- * whenever it is missing.
+ * whenever it is missing. The key depends on the node's role (node-role.ts).
  *
- * A restarted node takes over the key of its earlier process immediately, even if that process's
+ * A restarted node replaces the registration of its earlier process immediately, even if that process's
  * lease has not expired yet.
  *
- * Every node receives each write. A node that declares many jobs one after the other therefore puts
+ * Every member receives each write. A member that declares many jobs one after the other therefore puts
  * a small addition for each, and soon replaces all of them with one write of its whole record.
  */
 
 import { compare, op } from '../../../client/index.js'
-import { sleep } from '../../../client/internal.js'
+import { randomId, sleep } from '../../../client/internal.js'
 import { waitForAbort } from '../../core/retry/abort.js'
 import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
@@ -24,20 +24,33 @@ export interface NodeRegistrationListener {
    * The node has been registered at this revision, or its session was lost and `session` is
    * undefined.
    */
-  registered(session: Session | undefined, revision: number): void
+  registered(session: Session | undefined, revision: number, key: string): void
   failed(error: unknown, retryMs: number): void
+}
+
+/** What a node puts. */
+export interface Registration {
+  readonly key: string
+  readonly record: MemberRecord
 }
 
 /** Delay after a failure that is not transient, in milliseconds. */
 const RETRY_MS = 5_000
+/** The store compares the numbers of writes as text. */
+const WRITE_DIGITS = 15
 
 /** Registration of one node. */
 export class NodeRegistration {
   readonly #sessionSource: SessionSource
   readonly #keys: CronKeys
   readonly #node: string
-  readonly #key: string
-  readonly #createRecord: () => MemberRecord
+  readonly #create: () => Registration
+  /** The keys at which the node, or its earlier process, may be registered. */
+  #putKeys: Set<string>
+  /** Has the number of the last write, once an attempt has failed and may still arrive. */
+  readonly #lastWriteKey: string
+  #writeCount = 0
+  #hasFailed = false
   readonly #listener: NodeRegistrationListener
   readonly #controller = new AbortController()
   #session: Session | undefined
@@ -51,18 +64,20 @@ export class NodeRegistration {
   #additionCount = 0
   #addedMs: number | undefined
 
-  /** @param createRecord creates the value for each put. */
+  /** @param create called for each put. */
   constructor(
     sessionSource: SessionSource,
     keys: CronKeys,
-    createRecord: () => MemberRecord,
+    node: string,
+    create: () => Registration,
     listener: NodeRegistrationListener,
   ) {
     this.#sessionSource = sessionSource
     this.#keys = keys
-    this.#node = createRecord().node
-    this.#key = keys.member(this.#node)
-    this.#createRecord = createRecord
+    this.#node = node
+    this.#putKeys = new Set([keys.member(node)])
+    this.#lastWriteKey = keys.lastWrite(randomId(sessionSource.client.random).toString(36))
+    this.#create = create
     this.#listener = listener
   }
 
@@ -79,7 +94,7 @@ export class NodeRegistration {
         this.#session = session
         await this.put()
         await Promise.race([session.done, waitForAbort(signal)])
-        if (!signal.aborted) this.#listener.registered(undefined, 0)
+        if (!signal.aborted) this.#listener.registered(undefined, 0, '')
       } catch (error) {
         if (signal.aborted) return
         if (!this.#wasRegistered || this.#sessionSource.client.closed) throw error
@@ -106,6 +121,16 @@ export class NodeRegistration {
     return this.#flush()
   }
 
+  /** Whether a write is in flight. */
+  get isWriting(): boolean {
+    return this.#putting !== undefined
+  }
+
+  /** Whether the last write has succeeded, and was one of the whole record. */
+  get isWritten(): boolean {
+    return !this.isWriting && this.#revision > 0 && this.#addedMs === undefined
+  }
+
   /** Monotonic time of the first addition since the last call to {@link put}. */
   get addedMs(): number | undefined {
     return this.#addedMs
@@ -121,14 +146,13 @@ export class NodeRegistration {
     const session = this.#session
     if (!session?.alive) return
     const { client } = session
-    const isOwn = compare(this.#key).lease('=', session.id)
-    const more = this.#deleteAdditions(session)
+    const deletions = [...this.#putKeys].map((key) =>
+      op.txn({ compare: [compare(key).lease('=', session.id)], success: [op.delete(key)] }),
+    )
     const remove = () =>
       client
         .txn()
-        .if(isOwn)
-        .then(op.delete(this.#key), ...more)
-        .else(...more)
+        .then(...deletions, ...this.#deleteAdditions(session))
         .commit()
     await retryUntilSettled(client, () => !session.alive, remove, session.signal)
   }
@@ -173,26 +197,39 @@ export class NodeRegistration {
 
   async #putRecord(session: Session): Promise<void> {
     const { client, id: lease } = session
-    const value = JSON.stringify(this.#createRecord())
-    const more = this.#deleteAdditions(session)
-    const put = (): Promise<{ readonly revision: number }> =>
-      more.length === 0
-        ? client.kv.put(this.#key, value, { lease })
-        : client
-            .txn()
-            .then(op.put(this.#key, value, { lease }), ...more)
-            .commit()
+    const { key, record } = this.#create()
+    const others = [...this.#putKeys.add(key)].filter((one) => one !== key)
+    const writes = [
+      op.put(key, JSON.stringify(record), { lease }),
+      ...others.map((one) => op.delete(one)),
+      ...this.#deleteAdditions(session),
+    ]
+    // A delayed attempt must not bring back a key that a later write has deleted.
+    const number = String(++this.#writeCount).padStart(WRITE_DIGITS, '0')
+    if (this.#hasFailed) writes.push(op.put(this.#lastWriteKey, number, { lease }))
+    const isOutdated = compare(this.#lastWriteKey).value('>', number)
+    const put = () =>
+      client
+        .txn()
+        .if(isOutdated)
+        .else(...writes)
+        .commit()
+        .catch((error: unknown) => {
+          this.#hasFailed = true
+          throw error
+        })
     const result = await retryUntilSettled(client, () => !session.alive, put, session.signal)
     if (result === undefined) return
+    this.#putKeys = new Set([key])
     this.#revision = result.revision
     this.#wasRegistered = true
-    this.#listener.registered(session, result.revision)
+    this.#listener.registered(session, result.revision, key)
   }
 
   async #putAddition(session: Session, addition: AdditionRecord): Promise<void> {
     const { client, id: lease } = session
     const key = this.#keys.additionPrefix(this.#node, lease) + this.#additionCount++
-    const isUnchanged = compare(this.#key).modRevision('=', this.#revision)
+    const isUnchanged = compare(this.#keys.member(this.#node)).modRevision('=', this.#revision)
     const write = op.put(key, JSON.stringify(addition), { lease })
     const put = () => client.txn().if(isUnchanged).then(write).commit()
     const result = await retryUntilSettled(client, () => !session.alive, put, session.signal)

@@ -7,8 +7,14 @@ const UNWATCHED_JOBS_MAX = 10_000
 export class OwnJobs {
   /** A revision at which each job existed. */
   readonly #revisions = new Map<string, number>()
+  /** The jobs that a put has changed. Other nodes may not know that they should restore these. */
+  readonly #written = new Set<string>()
   /** Set while the node follows the group. Must have the job passed to {@link forget} if it is gone. */
   onAdded: ((name: string) => void) | undefined
+
+  get hasWritten(): boolean {
+    return this.#written.size > 0
+  }
 
   has(name: string): boolean {
     return this.#revisions.has(name)
@@ -19,15 +25,18 @@ export class OwnJobs {
   }
 
   /** Remembers a job that existed at this revision. */
-  add(name: string, revision: number): void {
+  add(name: string, revision: number, isWritten = false): void {
     const isFull = this.onAdded === undefined && this.#revisions.size >= UNWATCHED_JOBS_MAX
     if (isFull && !this.has(name)) return
     this.#revisions.set(name, revision)
+    if (isWritten) this.#written.add(name)
     this.onAdded?.(name)
   }
 
   /** Forgets a job that did not exist at this revision, unless it has been put since. */
   forget(name: string, revision = Number.POSITIVE_INFINITY): void {
-    if ((this.#revisions.get(name) ?? 0) <= revision) this.#revisions.delete(name)
+    if ((this.#revisions.get(name) ?? 0) > revision) return
+    this.#revisions.delete(name)
+    this.#written.delete(name)
   }
 }

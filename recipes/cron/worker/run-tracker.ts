@@ -39,6 +39,10 @@ export class RunTracker {
     }
   }
 
+  get isIdle(): boolean {
+    return this.#runs.size === 0
+  }
+
   /** Returns the jobs that have runs on this node. */
   jobNames(): Iterable<string> {
     return this.#runs.keys()

@@ -5,6 +5,9 @@
  * next tick is due, the job is queued (job-queue.ts). A cycle examines the queued jobs for one
  * slice of time (job-processor.ts).
  *
+ * A standby node (node-role.ts) follows the group only while it has work of its own, or is the first
+ * in its line (standby-line.ts).
+ *
  * Ticks are wall-clock times. The worker reads the wall clock at least once a second, so it soon
  * notices when the clock has been stepped.
  */
@@ -32,10 +35,12 @@ import { JobQueue } from './job-queue.js'
 import { readSuccesses } from './job-successes.js'
 import { measureOverdue } from './job-telemetry.js'
 import { LiveView } from './live-view.js'
-import { NodeRegistration } from './node-registration.js'
+import { NodeRegistration, type Registration } from './node-registration.js'
+import { NodeRole } from './node-role.js'
 import type { OwnJobs } from './own-jobs.js'
 import type { JobHandler } from './run-context.js'
 import { RunTracker } from './run-tracker.js'
+import { StandbyLine } from './standby-line.js'
 import { type GroupSnapshot, restoreGroup } from './store-recovery.js'
 
 /** Options for a {@link Worker}. */
@@ -61,6 +66,10 @@ const CLOCK_STEP_MS_MIN = 500
 const SMALL_RECORD_HANDLERS = 16
 /** Delay from the first addition to the write of the whole record, in milliseconds. */
 const MERGE_DELAY_MS = 3_000
+/** How long an idle standby node goes on following, for its next declaration, in milliseconds. */
+const LINGER_MS = 250
+/** How long the members have to restore a replaced store before others join, in milliseconds. */
+const RESTORE_WAIT_MS = 10_000
 
 /** The worker of one node. */
 export class Worker {
@@ -70,6 +79,8 @@ export class Worker {
   readonly #sessionSource: SessionSource
   readonly #view: LiveView
   readonly #registration: NodeRegistration
+  readonly #role: NodeRole
+  readonly #line: StandbyLine
   readonly #groupClock: GroupClock
   readonly #runs: RunTracker
   readonly #pruner: HistoryPruner
@@ -78,7 +89,7 @@ export class Worker {
   readonly #readyWaiters: { resolve: () => void; reject: (error: unknown) => void }[] = []
   #failure: { readonly error: unknown } | undefined
   #membersVersion = 0
-  /** The session with which the node is registered, and the revision of that registration. */
+  /** The session with which the node is registered, and the revision of its record as a member. */
   #session: Session | undefined
   #registeredRevision = 0
   #timer: Timer | undefined
@@ -95,13 +106,16 @@ export class Worker {
   /** Jobs from before the store was replaced, until they have been restored. */
   #groupSnapshot: GroupSnapshot | undefined
   #isRestoring = false
+  /** Monotonic times up to which a standby node follows the group, and cannot become a member. */
+  #followUntilMs = 0
+  #standByUntilMs = 0
   readonly #onReset = ({ current }: StoreReset) => this.#handleStoreReset(current.revision)
 
   readonly #touchLater = (name: string, ms: number) => this.#touch(name, ms)
 
   /** Starts the worker. */
   constructor(client: Keyspace, keys: CronKeys, options: WorkerOptions) {
-    const { node, tags, handlers, reports, ownJobs, cron, owner } = options
+    const { node, handlers, reports, ownJobs, cron, owner } = options
     this.#client = client
     this.#options = options
     const sinceMs = client.clock.wall()
@@ -141,29 +155,22 @@ export class Worker {
     ownJobs.onAdded = this.#context.touch
     this.#runs = new RunTracker(this.#context)
     this.#pruner = new HistoryPruner(this.#context, getWallMs)
-    const parts = { runs: this.#runs, pruner: this.#pruner }
+    this.#role = new NodeRole(node, options, options.concurrency)
+    this.#line = new StandbyLine({
+      changed: this.#context.scheduleCycle,
+      deleted: () => this.publishRegistration(),
+      retrying,
+    })
+    const parts = { runs: this.#runs, pruner: this.#pruner, role: this.#role }
     this.#processor = new JobProcessor(this.#context, options, parts, this.#touchLater)
     this.#sessionSource =
       owner?.getSessions('tick', keys.path) ??
       new SessionSource(client, { ...options.session, owner: node })
     this.#sessionSource.failureReporter.addListener(reports.listener)
     client.on?.('store-reset', this.#onReset)
-    const record = () => {
-      const clock = this.#groupClock.createReading()
-      const declared = options.declarations.digests
-      const names = [...handlers.keys()].sort()
-      return {
-        node,
-        tags,
-        handlers: names,
-        declared,
-        sinceMs,
-        clock,
-        readsAdditions: true,
-      } as const
-    }
-    this.#registration = new NodeRegistration(this.#sessionSource, keys, record, {
-      registered: (session, revision) => this.#handleRegistration(session, revision),
+    const create = () => this.#createRegistration(sinceMs)
+    this.#registration = new NodeRegistration(this.#sessionSource, keys, node, create, {
+      registered: (...result) => this.#handleRegistration(...result),
       failed: retrying,
     })
     runInCleanContext(() => this.#registration.run()).catch((error) => this.#fail(error))
@@ -205,6 +212,7 @@ export class Worker {
     this.#options.ownJobs.onAdded = undefined
     this.#runs.stopStarting()
     this.#pruner.clear()
+    this.#line.stop()
     const closed = new ConclaveError('closed', 'The Cron is closed. Create a new one.')
     for (const { reject } of this.#readyWaiters.splice(0)) reject(closed)
     this.#options.declarations.rejectAll(this.#failure?.error ?? closed)
@@ -254,21 +262,37 @@ export class Worker {
     }
   }
 
-  #handleRegistration(session: Session | undefined, revision: number): void {
+  #createRegistration(sinceMs: number): Registration {
+    const { node, tags, handlers, declarations } = this.#options
+    const [role, { keys }] = [this.#role, this.#context]
+    const names = [...handlers.keys()].sort()
+    const record = { node, tags, handlers: names, declared: declarations.digests, sinceMs }
+    role.setRecord(record)
+    this.#line.stop()
+    if (!role.isMember) return { key: keys.standby(role.kind, role.rank), record }
+    const clock = this.#groupClock.createReading()
+    return { key: keys.member(node), record: { ...record, clock, readsAdditions: true } }
+  }
+
+  #handleRegistration(session: Session | undefined, revision: number, key: string): void {
     const isNew = session !== this.#session
+    const isMember = key === this.#context.keys.member(this.#options.node)
     this.#session = session
-    this.#registeredRevision = revision
-    if (session !== undefined) this.#groupClock.recordWrite(revision)
-    if (isNew) {
-      this.#options.reports.events.emit('member', { registered: session !== undefined })
-      this.#queue.requestSweep()
-    }
+    this.#registeredRevision = isMember ? revision : 0
+    if (isMember) this.#groupClock.recordWrite(revision)
+    else if (session !== undefined && this.#isClaiming) this.#line.follow(session, key)
+    if (isNew) this.#options.reports.events.emit('member', { registered: session !== undefined })
+    if (isNew || !isMember) this.#queue.requestSweep()
     this.#scheduleCycle()
   }
 
   #mayUseAdditions(): boolean {
     const { members } = this.#view.index
-    return members.size > 0 && [...members.values()].every(({ value }) => value.readsAdditions)
+    return (
+      this.#role.isMember &&
+      members.size > 0 &&
+      [...members.values()].every(({ value }) => value.readsAdditions)
+    )
   }
 
   #mergeAdditionsIfDue(nowMs: number): void {
@@ -289,7 +313,7 @@ export class Worker {
 
   #handleMembers(isNewIndex: boolean): void {
     const { members, membersVersion } = this.#view.index
-    this.#groupClock.updateMembers(members)
+    if (this.#role.isMember) this.#groupClock.updateMembers(members)
     if (isNewIndex) this.#resetQueue()
     else if (membersVersion !== this.#membersVersion && this.#isClaiming) this.#queue.requestSweep()
     this.#membersVersion = membersVersion
@@ -347,8 +371,9 @@ export class Worker {
       read: () => readSuccesses(this.#context),
     })
     this.#checkClockStep(clock.wall() - clock.now())
-    this.#checkClockSkew()
+    if (this.#role.isMember) this.#checkClockSkew()
     this.#mergeAdditionsIfDue(clock.now())
+    this.#followIfNeeded(clock.now())
     const isReady = this.#isReady() && this.#groupClock.isCompared
     if (isReady && !this.#processJobs()) {
       this.#scheduleCycle()
@@ -387,30 +412,74 @@ export class Worker {
     return false
   }
 
-  /** Whether the node is registered and has loaded its own registration. */
+  /** Starts or stops following the group, on a standby node. */
+  #followIfNeeded(nowMs: number): void {
+    if (this.#role.isMember || !this.#isClaiming) return
+    const { declarations, ownJobs } = this.#options
+    const hasRuns = !this.#runs.isIdle || this.#processor.pendingSteps > 0
+    const hasCalls = this.#readyWaiters.length > 0 || !declarations.isSettled
+    const mayRestore = ownJobs.hasWritten || this.#groupSnapshot !== undefined
+    if (this.#line.ahead === 0 || hasRuns || hasCalls || mayRestore) {
+      this.#followUntilMs = nowMs + LINGER_MS
+      if (!this.#view.isFollowing) this.#view.restart()
+    } else if (
+      this.#view.isFollowing &&
+      this.#line.ahead !== undefined &&
+      nowMs >= this.#followUntilMs
+    ) {
+      this.#view.clear()
+      this.#resetQueue()
+    }
+  }
+
+  /** Whether the node is registered in the role that the group needs, and has loaded the group. */
   #isReady(): boolean {
     const { index, revision } = this.#view
-    if (!this.#session?.alive || revision === 0 || revision < this.#registeredRevision) return false
-    // Another client deleted the registration, or it was deleted with the lease of an earlier
-    // process.
-    if (!index.members.has(this.#options.node) && this.#isClaiming) {
-      this.publishRegistration()
+    const [registration, { isMember }] = [this.#registration, this.#role]
+    if (!this.#session?.alive) return false
+    if (isMember && (revision === 0 || revision < this.#registeredRevision)) return false
+    // A write has failed, or another client has deleted the registration.
+    if (
+      this.#isClaiming &&
+      !(isMember ? index.members.has(this.#options.node) : registration.isWritten)
+    ) {
+      if (!registration.isWriting) this.publishRegistration()
       return false
     }
+    if (revision === 0) return false
     if (this.#groupSnapshot !== undefined) {
       void this.#restore(this.#groupSnapshot)
       return false
     }
+    if (this.#isClaiming && !this.#keepsRole()) return false
     for (const { resolve } of this.#readyWaiters.splice(0)) resolve()
     return true
   }
 
+  /** Changes the role if necessary. Returns whether it is known, and unchanged. */
+  #keepsRole(): boolean {
+    const nowMs = this.#client.clock.now()
+    const ahead = this.#role.isMember ? 0 : this.#line.ahead
+    if (ahead === undefined) return false
+    if (!this.#registration.isWritten || nowMs < this.#standByUntilMs) return true
+    if (!this.#role.update(this.#view.index, ahead, nowMs)) return true
+    this.#groupClock.reset()
+    this.#handleMembers(false)
+    if (!this.#registration.isWriting) this.publishRegistration()
+    return false
+  }
+
   /** Reads the new store after a reset, and discards the revisions of the old one. */
   #handleStoreReset(revision: number): void {
-    this.#groupSnapshot = { index: (this.#groupSnapshot ?? this.#view).index, revision }
     this.#registeredRevision = 0
     this.#groupClock.reset()
-    this.#view.restart()
+    this.publishRegistration()
+    if (this.#view.isFollowing) {
+      this.#groupSnapshot = { index: (this.#groupSnapshot ?? this.#view).index, revision }
+      this.#view.restart()
+    }
+    // This node does not know which ticks have run.
+    else this.#standByUntilMs = this.#client.clock.now() + RESTORE_WAIT_MS
   }
 
   async #restore(snapshot: GroupSnapshot): Promise<void> {
@@ -434,7 +503,7 @@ export class Worker {
     this.#wallOffsetMs = offsetMs
     if (Math.abs(differenceMs) <= CLOCK_STEP_MS_MIN) return
     this.#queue.requestSweep()
-    this.#groupClock.requestReadings()
+    if (this.#role.isMember) this.#groupClock.requestReadings()
     for (const name of ['clock-stepped', 'clockStepped'] as const)
       this.#options.reports.events.emit(name, { byMs: differenceMs })
   }

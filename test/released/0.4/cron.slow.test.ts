@@ -80,6 +80,26 @@ describeReleased('the jobs of a service', () => {
         expect(list).toEqual(list.map((_, i) => list[0]! + 250 * i))
     })
 
+    test('run each tick once while many instances are replaced, and then rolled back', async () => {
+      const ticks: number[] = []
+      const options = { catchUp: 'all', overlap: 'bufferAll' } as const
+      let count = 0
+      const start = async (version: typeof from) => {
+        const app = await startService(version, cluster, {}, `i${count++}`)
+        await app.schedule('wide', '@every 100ms', (run) => ticks.push(run.scheduledMs), options)
+        return app
+      }
+      const apps = await Promise.all(Array.from({ length: 9 }, () => start(from)))
+      for (const version of [to, from])
+        for (const [i, old] of apps.entries()) {
+          apps[i] = await start(version)
+          await old.close()
+          const closedMs = Date.now()
+          await waitFor('a tick', () => ticks.at(-1)! > closedMs)
+        }
+      expect(ticks).toEqual(ticks.map((_, i) => ticks[0]! + 100 * i))
+    })
+
     test('run on the other version when they are triggered', async () => {
       const [worker, operator] = await startBoth()
       const cron = await operator.schedule('other', LEAP_DAY, () => {})

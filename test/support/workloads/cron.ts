@@ -25,6 +25,7 @@ const SCHEDULES = [
   '0 0 0 1 1 *',
 ]
 const CATCH_UPS = ['skip', 'one', 'all'] as const
+const NODE_COUNTS = [1, 1, 5]
 const RUN_MS_MAX = 1_500
 /** Interval at which a handler checks that it still holds its run, in milliseconds. */
 const POLL_INTERVAL_MS = 50
@@ -43,7 +44,7 @@ class CronNodes implements Workload {
 
   async step(): Promise<void> {
     const random = this.#random
-    if (this.#cron === undefined) this.#startNode()
+    if (this.#cron === undefined) this.#startNodes()
     const cron = this.#cron!
     const n = random.between(1, this.#worker.plan.locks)
     const action = random.weighted({ schedule: 6, time: 3, pause: 0.5, resume: 2, leave: 0.5 })
@@ -83,25 +84,29 @@ class CronNodes implements Workload {
     return { name, runAtMs: atMs, data: { putMs } }
   }
 
-  /** Runs a node for a while. The next node has the same name. */
-  #startNode(): void {
+  /** Runs one node for a while, or so many that some stand by. The next ones have the same names. */
+  #startNodes(): void {
     const { client, plan, process } = this.#worker
-    const cron = new Cron(client, CRON_GROUP, {
-      node: process,
-      ttlSeconds: plan.leaseTtlSecondsMax,
+    const nodes = Array.from({ length: this.#random.pick(NODE_COUNTS) }, (_, i) => {
+      const options = {
+        node: i === 0 ? process : `${process}-${i}`,
+        ttlSeconds: plan.leaseTtlSecondsMax,
+      }
+      const cron = new Cron(client, CRON_GROUP, options)
+      for (let n = 1; n <= plan.locks; n++)
+        for (const name of [`beat-${n}`, `once-${n}`]) cron.handle(name, (run) => this.#run(run))
+      return cron
     })
-    for (let n = 1; n <= plan.locks; n++)
-      for (const name of [`beat-${n}`, `once-${n}`]) cron.handle(name, (run) => this.#run(run))
-    this.#cron = cron
-    this.#worker.trackUntilStop(this.#runNode(cron))
+    this.#cron = nodes[0]
+    for (const cron of nodes) this.#worker.trackUntilStop(this.#runNode(cron, nodes[0]!))
   }
 
-  async #runNode(cron: Cron): Promise<void> {
+  async #runNode(cron: Cron, first: Cron): Promise<void> {
     const starting = cron.start().catch((error) => {
       if (!(error instanceof ConclaveError)) throw error
     })
     const { stopping } = this.#worker
-    while (this.#cron === cron && !stopping.aborted) await this.#worker.sleep(1_000)
+    while (this.#cron === first && !stopping.aborted) await this.#worker.sleep(1_000)
     await cron.stop({ drainMs: 0 })
     await starting
   }
