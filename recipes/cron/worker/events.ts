@@ -64,7 +64,7 @@ export interface CronEvents {
    * The wall clock of this node is ahead of most other nodes (positive) or behind them (negative);
    * 0 once it agrees again. Check the time synchronization (NTP) on its machine.
    *
-   * A standby node compares its clock when it becomes a member, before it runs a job.
+   * A standby node compares its clock when it becomes active, before it runs a job.
    *
    * If there are only two nodes, the clock that is ahead counts as wrong, unless they differ by
    * more than ten minutes.

@@ -20,7 +20,7 @@ const MEMBERS_MIN = 5
 const SPARE_MEMBERS = 2
 /** In a group with more jobs, every node is a member. */
 const JOBS_MAX = 1_000
-/** How long a node stays a member after its jobs have become fewer, in milliseconds. */
+/** Longest time for which a node stays a member after its jobs have become fewer, in milliseconds. */
 const SHRINK_DELAY_MS = 60_000
 const HASH_LENGTH = 12
 

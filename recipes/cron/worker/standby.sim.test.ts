@@ -73,6 +73,17 @@ test('five nodes are members, one more follows the group, and all are listed', a
   expectEveryTickOnce(0)
 })
 
+test('calls that change nothing do not wake a standby node', async () => {
+  await start(SIZE, [BEAT])
+  const [{ cron, worker }] = (await listSleepers()) as [CronNode]
+  const before = worker.events.count
+  for (let i = 0; i < 10; i++) {
+    await sim.settle(Promise.all([cron.start(), cron.jobs(), cron.history('beat')]))
+    await sim.run(200)
+  }
+  expect(worker.events.count).toBe(before)
+})
+
 test('more jobs spread over more nodes, and those stand by again a minute after the jobs', async () => {
   const [{ cron }] = (await start(SIZE, [])) as [CronNode]
   const names = Array.from({ length: 40 }, (_, i) => `job${i}`)

@@ -179,6 +179,8 @@ export class Worker {
   /** Resolves when the node is registered and has loaded the group. Rejects if that fails. */
   ready(): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure.error)
+    // A standby node has loaded the group before, and need not do so again.
+    if (!this.#view.isFollowing && this.#session?.alive) return Promise.resolve()
     return new Promise((resolve, reject) => {
       this.#readyWaiters.push({ resolve, reject })
       this.#scheduleCycle()
