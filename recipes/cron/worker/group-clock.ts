@@ -15,6 +15,7 @@
  */
 
 import type { Clock } from '../../../client/index.js'
+import { computeBackoffMs } from '../../../client/internal.js'
 import { RendezvousOrder } from '../../membership/rendezvous-order.js'
 import type { ClockReading, MemberRecord } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
@@ -38,7 +39,7 @@ const REQUEST_INTERVAL_MS = 3_600_000
  * Delay between requests caused by a clock that appears to be behind, in milliseconds. It doubles
  * while they settle nothing.
  */
-const RECHECK_INTERVAL_MS = 10_000
+const RECHECK_BACKOFF = { minMs: 10_000, maxMs: REQUEST_INTERVAL_MS }
 /**
  * In a group of two nodes, a clock that is ahead by more than this is not corrected, because either
  * clock may be wrong. In milliseconds.
@@ -186,7 +187,7 @@ export class GroupClock {
       this.requestReadings()
     if (!this.#hasChanged || this.#expectsResponses(nowMs)) return
     this.#hasChanged = false
-    const pauseMs = RECHECK_INTERVAL_MS * 2 ** Math.max(0, this.#rechecks - 1)
+    const pauseMs = computeBackoffMs(RECHECK_BACKOFF, Math.max(0, this.#rechecks - 1))
     if (!this.#needsRecheck()) this.#rechecks = 0
     else if (nowMs >= this.#recheckedMs + pauseMs) {
       this.#recheckedMs = nowMs
