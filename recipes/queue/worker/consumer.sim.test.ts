@@ -35,7 +35,8 @@ describe('twenty idle consumers', () => {
         shares[i]!++
         done.push(value)
       })
-    await sim.run(3_000)
+    // Each of so many workers reads the roles once more, 5 s after its start.
+    await sim.run(6_000)
   })
 
   test('send one offer, one claim and one ack per item, without competing for it', async () => {
