@@ -162,6 +162,7 @@ export class LiveIndex {
 
   #putStandby(kv: KeyValue): void {
     const record = kv.json<MemberRecord>()
+    if (typeof record.node !== 'string' || !Array.isArray(record.handlers)) return
     this.#standbys.set(record.node, record)
     this.#changeMembers()
   }

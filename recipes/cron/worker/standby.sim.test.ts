@@ -226,6 +226,17 @@ test('a job keeps its history until a standby node is the last to withdraw it', 
   expect(await sim.settle(last!.cron.jobs())).toEqual([])
 })
 
+test.each(['text', 'null', '{}', '{"node":"x","handlers":5}'])(
+  'the standby record %s of another program is ignored',
+  async (value) => {
+    const [{ cron, worker }] = (await start(1, [BEAT])) as [CronNode]
+    await sim.settle(worker.client.kv.put('cron/g/@standby/a/b', value))
+    expect(await sim.settle(cron.jobs())).toMatchObject([{ nodes: [cron.node] }])
+    await sim.settle(cron.withdraw('beat')!)
+    expect(await sim.settle(cron.jobs())).toEqual([])
+  },
+)
+
 describe('a node has one key', () => {
   const listNodeKeys = async () => (await sim.keys()).filter((key) => /members|@standby/.test(key))
 
