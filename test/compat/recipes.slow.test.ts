@@ -103,13 +103,17 @@ function suite(title: string, start: () => Promise<RunningCluster>, binary: stri
     })
 
     test('etcdctl elect and our elections take turns as leader and observe each other', async () => {
-      const seen: string[] = []
-      const controller = new AbortController()
-      const observer = new ElectionObserver(client, name)
+      const leaders = new ElectionObserver(client, name).observe()
+      expect((await leaders.next()).value).toBeNull()
+      // The observer can be behind the election: etcd serves a watch of past revisions every 100 ms.
       const observed = (async () => {
-        for await (const leader of observer.observe({ signal: controller.signal }))
-          seen.push(leader?.text() ?? '-')
-      })().catch(() => {})
+        const seen: (string | undefined)[] = []
+        for await (const leader of leaders) {
+          seen.push(leader?.text())
+          if (leader === null) break
+        }
+        return seen
+      })()
 
       const theirs = ctl('elect', name, 'from-etcdctl')
       const [key, value] = await theirs.waitForLines(2)
@@ -132,11 +136,13 @@ function suite(title: string, start: () => Promise<RunningCluster>, binary: stri
       await last.interrupt()
       await queued(0)
       expect(await election.leader()).toBeNull()
-      controller.abort()
-      await observed
-      expect(seen.slice(0, 5)).toEqual(
-        ['-', 'from-etcdctl', 'ours', 'ours, still', 'etcdctl again'].slice(0, 5),
-      )
+      expect(await observed).toEqual([
+        'from-etcdctl',
+        'ours',
+        'ours, still',
+        'etcdctl again',
+        undefined,
+      ])
     })
 
     test('etcdctl gets the lock and the leadership when our session ends without releasing them', async () => {
