@@ -29,13 +29,15 @@ export type { WaitingKey, WaitingKeys } from './host/renewal/waiting-keys.js'
 export { afterLookup } from './host/runtime/after-lookup.js'
 export { runInCleanContext } from './host/runtime/clean-context.js'
 export { formatDate } from './host/text/format-date.js'
-export { checkWellFormed, toKey, toText } from './kv/bytes.js'
+export { checkWellFormed, toBytes, toKey, toText } from './kv/bytes.js'
 export { withToJson } from './kv/json-form.js'
+export { toTxnResult } from './kv/op-result.js'
 export {
   checkOptions as checkOptionNames,
   checkSignal,
   pickRequestOptions,
 } from './kv/request-checks.js'
+export { commitWire, takesWire } from './kv/txn.js'
 export { decodeValue, encodeValue, schemaCheck } from './kv/value-codec.js'
 export { grantOnce } from './lease/grant-once.js'
 export type { LeaseBinding } from './lease/lease-binder.js'
@@ -57,7 +59,13 @@ export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'
 export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from './wire/backlog.js'
-export type { BacklogTerms, UserUsage } from './wire/generated/rpc.js'
+export { type BacklogTerms, CompareTarget, type UserUsage } from './wire/generated/rpc.js'
 export { Auth, History, Maintenance } from './wire/methods.js'
-export { ADDITION_MAX, applyChange, encodeRebase, type RelativeChange } from './wire/rebase.js'
+export {
+  ADDITION_MAX,
+  applyChange,
+  applyWithdrawal,
+  encodeRebase,
+  type RelativeChange,
+} from './wire/rebase.js'
 export { LIMIT_NAMES } from './wire/user-limits.js'

@@ -8,7 +8,12 @@ import { type Intent, invalidArgument } from '../errors.js'
 import { type Known, rejectUnknownOptions } from '../options/known-names.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { encodeBytes, type Init } from '../wire/codec.js'
-import { BacklogTerms, type RequestOp, type TxnRequest } from '../wire/generated/rpc.js'
+import {
+  BacklogTerms,
+  type RequestOp,
+  type TxnRequest,
+  type TxnResponse,
+} from '../wire/generated/rpc.js'
 import { KV } from '../wire/methods.js'
 import { Compare } from './compare.js'
 import { Op, type ResultsOf } from './op.js'
@@ -28,6 +33,8 @@ export interface TxnParts<
   /** Operations to execute if the conditions do not hold. */
   readonly failure?: Failure | undefined
 }
+
+let getCalls: (txn: Txn) => Calls | undefined
 
 /**
  * Builds a transaction. `if`, `then` and `else` add to it and return it.
@@ -56,6 +63,10 @@ export class Txn<
   #backlogPrefix: string | undefined
   #backlogTerms: BacklogTerms | undefined
   #rebase: string | undefined
+
+  static {
+    getCalls = (txn) => (#calls in txn ? txn.#calls : undefined)
+  }
 
   /** @internal Created by `Client.txn`. */
   constructor(calls: Calls) {
@@ -122,6 +133,20 @@ export class Txn<
   }
 }
 recognizeCopies({ Txn })
+
+/** Whether {@link commitWire} works with a client. It does not with one from another copy of the package. */
+export function takesWire(client: { txn(): Txn }): boolean {
+  return getCalls(client.txn()) !== undefined
+}
+
+/** Sends a transaction that writes, without checks or conversions. For paths where they cost too much. */
+export function commitWire(
+  client: { txn(): Txn },
+  request: Init<TxnRequest>,
+  options?: RequestOptions,
+): Promise<TxnResponse> {
+  return getCalls(client.txn())!.call(KV.txn, request, 'write', options)
+}
 
 const PARTS: Known<keyof TxnParts> = { compare: true, success: true, failure: true }
 

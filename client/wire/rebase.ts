@@ -48,8 +48,13 @@ export function applyChange(change: RelativeChange, current: string, intended: s
   // A client that does not know the stored rates has chosen the wrong refill and the wrong lease.
   if (JSON.stringify(Object.assign(next, { tokens, atMs })) !== current) return undefined
   if (!Number.isFinite(tokens) || !Number.isFinite(atMs) || tokens < 0) return undefined
-  next.atMs = Math.max(atMs, change.atMs)
-  next.tokens =
-    Math.min(change.burst, tokens + (next.atMs - atMs) / change.msPerToken) - change.take
+  Object.assign(next, applyWithdrawal(change, bucket))
   return next.tokens >= 0 ? JSON.stringify(next) : undefined
+}
+
+/** Returns a bucket's count after a withdrawal. It is negative if the bucket has too few tokens. */
+export function applyWithdrawal(change: Withdrawal, before: { tokens: number; atMs: number }) {
+  const atMs = Math.max(before.atMs, change.atMs)
+  const refilled = before.tokens + (atMs - before.atMs) / change.msPerToken
+  return { tokens: Math.min(change.burst, refilled) - change.take, atMs }
 }

@@ -16,6 +16,12 @@ export class ClientMap<Value> {
     return this.#maps.get(client)?.get(name)
   }
 
+  /** Whether the client has a value with this name, or else any. */
+  has(client: Keyspace, name?: string): boolean {
+    const map = this.#maps.get(client)
+    return map !== undefined && (name === undefined ? map.size > 0 : map.has(name))
+  }
+
   /** Returns the value. */
   set(client: Keyspace, name: string, value: Value): Value {
     const map = this.#maps.get(client)

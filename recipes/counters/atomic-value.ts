@@ -48,6 +48,8 @@ export interface AtomicValueState {
 export interface AtomicValueChange {
   readonly before: AtomicValueState
   readonly after: AtomicValueState
+  /** Whether the leader has applied the relative form of the change. */
+  readonly isRebased?: boolean
 }
 
 /** A new value. */
@@ -90,8 +92,9 @@ const updates = new MergedWrites()
 export class AtomicValue {
   readonly client: Keyspace
   readonly key: string
+  /** Prefix of the keys of the clients that wait for their turn. */
+  readonly linePrefix: string
   readonly #label: string
-  readonly #linePrefix: string
   readonly #markerPrefix: string | undefined
   #lastState: AtomicValueState | undefined
 
@@ -104,8 +107,13 @@ export class AtomicValue {
     this.client = client
     this.key = key
     this.#label = label
-    this.#linePrefix = `${key.slice(0, key.lastIndexOf('/'))}/turns/`
+    this.linePrefix = `${key.slice(0, key.lastIndexOf('/'))}/turns/`
     this.#markerPrefix = markerPrefix
+  }
+
+  /** Whether concurrent changes to different keys may share a transaction at present. */
+  static mayMerge(client: Keyspace): boolean {
+    return !updates.isPaused(client)
   }
 
   /** Reads the key. */
@@ -128,6 +136,11 @@ export class AtomicValue {
     return this.#recordResponse(results, this.#lastState)
   }
 
+  /** Caches what another request has written. */
+  learnWrite(text: string, modRevision: number, receivedAtMs: number): void {
+    this.#updateLastState({ kv: undefined, modRevision, text, receivedAtMs })
+  }
+
   /**
    * Changes the value. After a relative change, `before` may be a state that `next` has not seen.
    *
@@ -140,7 +153,7 @@ export class AtomicValue {
     next: ComputeNext,
     waiting = new WaitContext(this.client, {}, this.#label),
   ): Promise<AtomicValueChange> {
-    const access = FairAccess.of(this.client, this.#linePrefix)
+    const access = FairAccess.of(this.client, this.linePrefix)
     const read = () => this.read({ signal: waiting.signal })
     let isFresh = this.#lastState === undefined
     let before = this.#lastState ?? (await read())
@@ -264,7 +277,7 @@ export class AtomicValue {
     const written = kv && relative ? applyChange(relative, before.text!, text) : text
     const after = { kv: undefined, modRevision: revision, text: written, receivedAtMs }
     this.#updateLastState(after)
-    return { before, after }
+    return { before, after, isRebased: Boolean(kv) }
   }
 
   /**

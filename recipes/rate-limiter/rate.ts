@@ -57,6 +57,11 @@ export function isSameRate(a: Rate, b: Rate): boolean {
   return a.limit === b.limit && a.intervalMs === b.intervalMs && a.burst === b.burst
 }
 
+/** Whether a bucket has this rate, and no other. */
+export function hasOnlyRate(bucket: Bucket, rate: Rate): boolean {
+  return !(bucket.override ?? bucket.windows) && isSameRate(rate, bucket)
+}
+
 /** Decodes the value of the key. Undefined if it is not a bucket. */
 export function parseBucket(text: string): Bucket | undefined {
   try {

@@ -20,6 +20,8 @@ import {
 } from '../../client/index.js'
 import { getDelayClock } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
+import { ClientMap } from '../core/client-map.js'
+import { FairAccess } from '../core/fairness/fair-access.js'
 import type { TurnRequest } from '../core/fairness/line.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
@@ -28,15 +30,22 @@ import {
   type AtomicValueChange,
   type AtomicValueState,
 } from '../counters/atomic-value.js'
+import { DirectWithdrawal } from './direct-withdrawal.js'
 import {
   type Bucket,
+  hasOnlyRate,
   isSameRate,
   msPerToken,
   parseBucket,
   type Rate,
   type TokenCount,
 } from './rate.js'
-import { RecentRefusals, startRequest, yieldSometimes } from './recent-refusals.js'
+import {
+  RecentRefusals,
+  type RequestStart,
+  startRequest,
+  yieldSometimes,
+} from './recent-refusals.js'
 import { updateExpiring } from './update-expiring.js'
 
 /** A request for tokens, and its answer from the latest attempt to update the bucket. */
@@ -82,6 +91,9 @@ const rates = new DifferingOptions(
 /** The tokens that were left at `atMs`, on the clock for delays. */
 const refusals = new RecentRefusals<{ tokens: number; atMs: number; rate: Rate }>()
 
+/** The requests on the short path, by their batch keys. */
+const directRequests = new ClientMap<Promise<unknown>>()
+
 /** Reads and changes the bucket of one rate limiter. */
 export class TokenBucket {
   static readonly #batches = new CallMerger((requests: readonly Request[]) =>
@@ -91,12 +103,11 @@ export class TokenBucket {
   rate: Rate
   /** When a withdrawal last followed that of another object, on the monotonic clock. */
   sharedAtMs = Number.NEGATIVE_INFINITY
-  /** Revision of this object's last withdrawal. */
-  #writtenRevision = 0
   readonly #client: Keyspace
   readonly #label: string
   readonly #ownRate: Rate
   readonly #value: AtomicValue
+  readonly #direct: DirectWithdrawal
   /** Objects with the same key and rate share their updates. */
   readonly #batchKey: string
   readonly #name: string
@@ -116,11 +127,13 @@ export class TokenBucket {
     this.#label = label
     this.#ownRate = rate
     this.#value = new AtomicValue(client, key, label)
+    this.#direct = new DirectWithdrawal(this.#value, name, rate)
     this.#batchKey = `${this.#rateText} ${key}`
   }
 
   /** Returns the number of tokens, including a fraction. */
   async count(options: RequestOptions): Promise<number> {
+    this.#direct.report()
     return this.#selectCount(this.#refill(await this.#value.read(options))).tokens
   }
 
@@ -146,6 +159,7 @@ export class TokenBucket {
 
   /** Stores a rate for all processes. The key then does not expire. */
   async setOverride(override: Rate, waiting: WaitContext): Promise<void> {
+    this.#direct.suspend()
     await this.#value.update((state) => {
       const bucket = this.#refill(state)
       const { tokens: left, atMs } = this.#selectCount(bucket)
@@ -164,8 +178,53 @@ export class TokenBucket {
    * and the tokens that it may have taken are granted to no caller.
    */
   take(demand: Demand): Promise<void> {
-    if (rates.record(this.#client, this.#name, this.#rateText)) this.#hasOtherRates = true
+    this.#recordUse()
     return TokenBucket.#batches.add(this.#client, this.#batchKey, { bucket: this, demand })
+  }
+
+  /** Whether {@link takeDirectly} would probably succeed, and could not share a request with others. */
+  mayTakeDirectly(tokens: number): boolean {
+    const client = this.#client
+    this.#recordUse()
+    if (this.#hasOtherRates || !this.#direct.isPromising(tokens)) return false
+    if (refusals.has(client, this.#batchKey)) return false
+    const key = AtomicValue.mayMerge(client) ? undefined : this.#batchKey
+    return !TokenBucket.#batches.isBusy(client, key) && !directRequests.has(client, key)
+  }
+
+  /** Takes tokens on the short path. Returns how many are left; undefined if it has taken none. */
+  async takeDirectly(tokens: number, options: RequestOptions): Promise<number | undefined> {
+    const client = this.#client
+    const start = startRequest(client, this.#name)
+    const taking = this.#direct.take(tokens, options)
+    directRequests.set(client, this.#batchKey, taking)
+    try {
+      const result = await taking
+      if (result !== true) return void (result && this.#learnFailure(result, tokens, start))
+    } finally {
+      directRequests.delete(client, this.#batchKey)
+    }
+    this.rate = this.#ownRate
+    if (this.#direct.wasShared) this.sharedAtMs = getDelayClock(client.clock).now()
+    return this.#direct.tokens
+  }
+
+  /** Prepares {@link take} to go on from a failed request of the short path, without a read. */
+  #learnFailure(results: readonly OpResult[], needed: number, start: RequestStart): void {
+    const client = this.#client
+    this.#direct.suspend()
+    const bucket = this.#refill(this.#value.learn(results))
+    const { tokens } = this.#selectCount(bucket)
+    const atMs = getDelayClock(client.clock).now()
+    if (tokens < needed)
+      refusals.set(client, this.#batchKey, { start, atMs, tokens, rate: this.rate })
+    // Nothing in the bucket explains the failure, so another client may be waiting for its turn.
+    else if (hasOnlyRate(bucket, this.#ownRate))
+      FairAccess.of(client, this.#value.linePrefix).recordLoss()
+  }
+
+  #recordUse(): void {
+    if (rates.record(this.#client, this.#name, this.#rateText)) this.#hasOtherRates = true
   }
 
   /**
@@ -182,6 +241,8 @@ export class TokenBucket {
   }
 
   async #serve(requests: readonly Request[]): Promise<void> {
+    const direct = directRequests.get(this.#client, this.#batchKey)
+    if (direct !== undefined) await direct.catch(() => {})
     const demands = requests.map(({ demand }) => demand)
     const least = demands.reduce(
       (n, { min, isWaiter }) => Math.min(n, isWaiter ? 0 : min),
@@ -199,15 +260,18 @@ export class TokenBucket {
   async #askCluster(demands: readonly Demand[]): Promise<void> {
     const client = this.#client
     const start = startRequest(client, this.#name)
+    this.#direct.suspend()
     // After a refusal, another one is likely, and a read costs the cluster less than a write.
     if (refusals.get(client, this.#batchKey) === undefined) this.#value.assumeMissing()
-    const { before, after } = await this.#withdraw(demands)
+    const change = await this.#withdraw(demands)
+    const { before, after } = change
     const atMs = getDelayClock(client.clock).now()
-    if (before.modRevision !== this.#writtenRevision) this.sharedAtMs = atMs
+    if (before.modRevision !== this.#direct.revision) this.sharedAtMs = atMs
     const last = demands.at(-1)!
     if (before !== after) {
-      this.#writtenRevision = after.modRevision
-      const shift = this.#selectCount(this.#decode(after.text!)!).tokens - last.left
+      const bucket = this.#decode(after.text!)!
+      this.#direct.recordChange(change, bucket)
+      const shift = this.#selectCount(bucket).tokens - last.left
       for (const demand of demands) demand.left = Math.max(0, demand.left + shift)
     }
     if (last.taken > 0 && refusals.getValid(client, this.#batchKey) === undefined)
@@ -246,8 +310,7 @@ export class TokenBucket {
     const isLikeNew =
       refilled.tokens === burst &&
       refilled.atMs < atMs + SAME_BUCKET_MS &&
-      !(refilled.override ?? refilled.windows) &&
-      isSameRate(this.#ownRate, refilled)
+      hasOnlyRate(refilled, this.#ownRate)
     const orMissing = (isOld && isLikeNew) || undefined
     return { take, atMs, msPerToken: msPerToken(this.rate), burst, orMissing }
   }

@@ -40,6 +40,31 @@ function listSlots({ memory, slotBytes }: KeyPage): Slot[] {
   }))
 }
 
+/** A class, since an object literal with a getter is slow to create. */
+class SlotKey implements WaitingKey {
+  onWithdrawn: (() => void) | undefined
+  readonly #header: Int32Array
+  readonly #onEnd: (isWithdrawn: boolean) => void
+  #endState: number | undefined
+
+  constructor(header: Int32Array, onEnd: (isWithdrawn: boolean) => void) {
+    this.#header = header
+    this.#onEnd = onEnd
+  }
+
+  get isWithdrawn(): boolean {
+    return (this.#endState ?? Atomics.load(this.#header, 0)) < 0
+  }
+
+  end(): boolean {
+    if (this.#endState === undefined) {
+      this.#endState = Atomics.exchange(this.#header, 0, 0)
+      this.#onEnd(this.#endState < 0)
+    }
+    return this.#endState > 0
+  }
+}
+
 /** The event loop's side, for one lease. */
 export class WaitingKeys {
   readonly pages: KeyPage[] = []
@@ -64,20 +89,11 @@ export class WaitingKeys {
     header[1] = slot.key.write(key)
     this.#ticket = (this.#ticket % TICKET_MAX) + 1
     Atomics.store(header, 0, this.#ticket)
-    let endState: number | undefined
-    const waiting: WaitingKey = {
-      get isWithdrawn() {
-        return (endState ?? Atomics.load(header, 0)) < 0
-      },
-      end: () => {
-        if (this.#waiting.delete(waiting)) {
-          endState = Atomics.exchange(header, 0, 0)
-          this.hasWithdrawn ||= endState < 0
-          free.push(slot)
-        }
-        return endState! > 0
-      },
-    }
+    const waiting: WaitingKey = new SlotKey(header, (isWithdrawn) => {
+      this.#waiting.delete(waiting)
+      this.hasWithdrawn ||= isWithdrawn
+      free.push(slot)
+    })
     this.#waiting.add(waiting)
     return waiting
   }

@@ -43,7 +43,7 @@ export const NO_PARTS: FairnessParts = { conditions: [], writes: [] }
 /** How long a write or a conflict counts as recent, in milliseconds. */
 const RECENT_MS = 10_000
 /** Interval at which a client without conflicts looks at the line, in milliseconds. */
-const LOOK_INTERVAL_MS = 250
+export const LOOK_INTERVAL_MS = 250
 /** How long a client does without lines for which it has no permission, in milliseconds. */
 const DENIED_MS = 600_000
 const NEVER = Number.NEGATIVE_INFINITY
@@ -109,6 +109,11 @@ export class FairAccess {
     return (ageMs < RECENT_MS || this.isContended) && !this.#isDenied
   }
 
+  /** Records that a write has lost to another client. */
+  recordLoss(): void {
+    this.#lostAtMs = this.#client.clock.now()
+  }
+
   /** Whether this caller has the turn. */
   isHeldBy(caller: WaitContext): boolean {
     return this.#holders.has(caller)
@@ -134,7 +139,7 @@ export class FairAccess {
       deniedAtMs.set(this.#client, this.#root, this.#client.clock.now())
     }
     if (result.succeeded) this.end(caller, writes.length > 0)
-    else if (!isGuess) this.#lostAtMs = this.#client.clock.now()
+    else if (!isGuess) this.recordLoss()
     return result
   }
 

@@ -50,6 +50,11 @@ export class CallMerger<Call, Result> {
     })
   }
 
+  /** Whether calls wait or run for this key, or else for any. */
+  isBusy(client: Keyspace, key?: string): boolean {
+    return this.#busyKeys.has(client, key)
+  }
+
   /** Sends the waiting calls now. */
   #flush(client: Keyspace, key: string): void {
     const waiting = this.#busyKeys.get(client, key)?.waiting.splice(0) ?? []

@@ -47,8 +47,12 @@ export class MergedWrites {
    * @throws {ConclaveError} a transient error, or one with `outcomeUnknown`.
    */
   tryCommit(client: Keyspace, request: ConditionalWrite): Promise<number | undefined> | undefined {
-    const untilMs = this.#pausedUntilMs.get(client) ?? Number.NEGATIVE_INFINITY
-    return client.clock.now() < untilMs ? undefined : this.#merger.add(client, '', request)
+    return this.isPaused(client) ? undefined : this.#merger.add(client, '', request)
+  }
+
+  /** Whether a merged transaction of this client has just failed. */
+  isPaused(client: Keyspace): boolean {
+    return client.clock.now() < (this.#pausedUntilMs.get(client) ?? Number.NEGATIVE_INFINITY)
   }
 }
 

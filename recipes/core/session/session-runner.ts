@@ -65,6 +65,14 @@ export class SessionRunner {
     )
   }
 
+  /** Returns the session for a call that needs one at once. Undefined if none is alive. */
+  findLiveSession(): Session | undefined {
+    const session = this.#fixedSession ?? this.#source?.current
+    if (!session?.alive) return undefined
+    this.#lastSession = session
+    return session
+  }
+
   /**
    * Calls `run` with a live session and the context of the wait; see {@link runWithWaitContext}.
    *

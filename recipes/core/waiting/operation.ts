@@ -3,6 +3,7 @@
 import type { Keyspace } from '../../../client/index.js'
 import { readProperty } from '../../../client/internal.js'
 import { WaitContext, type WaitOptions } from './wait-context.js'
+import { createTimeoutError } from './wait-timeout.js'
 
 /** What an operation waits for, as described in its timeout error. */
 export interface OperationInfo {
@@ -37,6 +38,21 @@ export async function runOperation<T>(
   } finally {
     waiting.close()
   }
+}
+
+/** Returns the error of an operation that has timed out without a `WaitContext`. */
+export function createOperationTimeout(
+  client: Keyspace,
+  { label }: OperationInfo,
+  timeoutMs: number,
+) {
+  const message = `Timed out after ${timeoutMs} ms waiting for ${label}`
+  return createTimeoutError(client, {
+    message,
+    elapsedMs: timeoutMs,
+    obstacle: undefined,
+    abortReason: undefined,
+  })
 }
 
 /**

@@ -341,7 +341,7 @@ export class WaitContext {
  * Maximum time for the cleanup after a wait has ended, in milliseconds. After that, the cleanup
  * continues in the background.
  */
-const WITHDRAW_TIMEOUT_MS = 1_000
+export const WITHDRAW_TIMEOUT_MS = 1_000
 
 /**
  * Calls `run` with the context of a wait, and rejects at most 1 s after the wait has ended.

@@ -12,6 +12,8 @@ const CALLERS_MAX = 20
 const WAIT_MS_MAX = 5_000
 const HOLD_MS_MAX = 100
 const PERMITS = 4
+/** Callers of a rate limiter that come alone, and without a signal, take its short path. */
+const SPREAD_MS_MAX = 200
 /** The bucket gains no token during a run, even if a wall clock is days ahead. */
 const RATE = { limit: 1, intervalMs: 1e11, burst: LIMITER_BURST }
 /** Time after which the processes go on to a new rate limiter, in milliseconds. */
@@ -51,13 +53,15 @@ class Crowds implements Workload {
 
   async #takePermits(): Promise<void> {
     const { client, recorder, material } = this.#worker
+    const isAlone = this.#random.chance(0.5)
+    if (isAlone) await this.#worker.sleep(this.#random.between(0, SPREAD_MS_MAX))
     const name = `crowd-limiter/${Math.floor(recorder.nowMs / LIMITER_USE_MS)}`
     const limiter = new RateLimiter(client, name, {
       ...RATE,
       blockSize: this.#random.between(1, 2),
     })
     const permits = this.#random.between(1, 3)
-    const options = { ...this.#options, permits }
+    const options = { ...this.#options, ...(isAlone && { signal: undefined }), permits }
     if (this.#random.chance(0.1)) await limiter.acquire(options)
     else if (!(await limiter.tryAcquire(options))) return
     const granted = material.applications.permits

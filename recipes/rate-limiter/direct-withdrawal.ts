@@ -1,0 +1,179 @@
+/**
+ * The short path to a permit: one transaction that depends on no earlier state of the bucket.
+ *
+ * It creates a full bucket less the tokens taken. If the key exists, the leader takes them from its value
+ * instead (client/wire/rebase.ts). That fails if the bucket has too few tokens or other rates. Earlier
+ * responses only decide whether the path is worth trying.
+ */
+
+import { compare, type OpResult, type RequestOptions } from '../../client/index.js'
+import {
+  applyWithdrawal,
+  CompareTarget,
+  commitWire,
+  encodeRebase,
+  LeasePool,
+  takesWire,
+  toBytes,
+  toText,
+  toTxnResult,
+} from '../../client/internal.js'
+import { ClientMap } from '../core/client-map.js'
+import { hasCode } from '../core/errors.js'
+import { LOOK_INTERVAL_MS } from '../core/fairness/fair-access.js'
+import { EXACT } from '../core/fairness/line.js'
+import { trackRequest } from '../core/retry/unanswered-requests.js'
+import { getLeaseGroup } from '../core/session/lease-groups.js'
+import type { AtomicValue, AtomicValueChange } from '../counters/atomic-value.js'
+import { type Bucket, hasOnlyRate, msPerToken, type Rate } from './rate.js'
+
+/** How long a client does without this path after it was denied a permission, in milliseconds. */
+const DENIED_MS = 600_000
+/** The wall clock counts whole milliseconds. */
+const CLOCK_SLACK_MS = 1
+/** A key that changes less often than this leaves gaps for a compare-and-swap, in milliseconds. */
+const QUIET_GAP_MS = 100
+/** Upper bound on the withdrawals in a row that ignore the line of such a key. */
+const SKIPPED_LOOKS_MAX = 7
+const NEVER = Number.NEGATIVE_INFINITY
+
+const deniedAtMs = new ClientMap<number>()
+
+/** The short path of one rate limiter object. */
+export class DirectWithdrawal {
+  /** The tokens that the last write has left. 0 if the path would probably fail. */
+  tokens: number
+  /** Whether another object has written the key since this one's write before the last. */
+  wasShared = false
+  /** Revision of the last write. */
+  revision = 0
+  readonly #value: AtomicValue
+  readonly #name: string
+  readonly #rate: Rate
+  /** The bucket's time after that write. */
+  #atMs = NEVER
+  /** When its response arrived, on the monotonic clock. */
+  #receivedAtMs = 0
+  /** The key's version after it, which counts the writes of all clients. NaN if unknown. */
+  #version = Number.NaN
+  /** Whether the usual path has yet to learn of it. */
+  #isUnreported = false
+  #isQuiet = true
+  #lookedAtMs = NEVER
+  #skippedLooks = 0
+
+  constructor(value: AtomicValue, name: string, rate: Rate) {
+    this.#value = value
+    this.#name = name
+    this.#rate = rate
+    this.tokens = rate.burst
+  }
+
+  /** Whether {@link take} would probably succeed. */
+  isPromising(tokens: number): boolean {
+    const { client } = this.#value
+    if (tokens > this.tokens || client.guarantees.writes !== 'exactly-once') return false
+    const nowMs = client.clock.now()
+    if (nowMs - (deniedAtMs.get(client, '') ?? NEVER) < DENIED_MS || !takesWire(client))
+      return false
+    // The leader refills by the caller's wall clock, which must therefore not be behind.
+    return client.clock.wall() + CLOCK_SLACK_MS - this.#atMs >= nowMs - this.#receivedAtMs
+  }
+
+  /**
+   * Takes tokens from the bucket.
+   *
+   * @returns true if it has taken them. If the transaction has failed, its read of the key. Undefined if
+   *   it was not sent, or if the usual path has to deal with its error.
+   * @throws as `Txn.commit`.
+   */
+  async take(
+    take: number,
+    options: RequestOptions,
+  ): Promise<true | readonly OpResult[] | undefined> {
+    const { client, linePrefix } = this.#value
+    const { limit, intervalMs, burst } = this.#rate
+    const tokenMs = msPerToken(this.#rate)
+    const leases = LeasePool.keeping(client, getLeaseGroup(client, this.#name), burst * tokenMs)
+    const lease = leases.find(this.#value.key)?.id
+    if (lease === undefined) return undefined
+    const [key, atMs] = [toBytes(this.#value.key, 'key'), client.clock.wall()]
+    const created = { tokens: burst - take, atMs, limit, intervalMs, burst }
+    const change = { take, atMs, msPerToken: tokenMs, burst }
+    const isMissing = { target: CompareTarget.MOD, key, modRevision: 0 }
+    const request = {
+      compare: this.#mustLook()
+        ? [isMissing, compare({ prefix: linePrefix + EXACT }).missing().wire]
+        : [isMissing],
+      success: [{ requestPut: { key, value: Buffer.from(JSON.stringify(created)), lease } }],
+      failure: [{ requestRange: { key } }],
+      rebase: encodeRebase(1, change),
+    }
+    const settle = trackRequest(client)
+    try {
+      const response = await commitWire(client, request, options)
+      if (!response.succeeded) return toTxnResult(response).responses
+      const before = response.responses[0]?.responsePut?.prevKv
+      const after = before ? applyWithdrawal(change, JSON.parse(toText(before.value))) : created
+      this.wasShared = (before?.modRevision ?? 0) !== this.revision
+      this.#record(after, (before?.version ?? 0) + 1, response.header!.revision)
+      this.#isUnreported = true
+      return true
+    } catch (error) {
+      if (hasCode(error, 'lease-not-found')) leases.reset()
+      else if (hasCode(error, 'permission-denied')) deniedAtMs.set(client, '', client.clock.now())
+      else throw error
+      if (error.outcomeUnknown) throw error
+      return undefined
+    } finally {
+      settle()
+    }
+  }
+
+  /** Tells the usual path what this one has written, which saves it a conflict. */
+  report(): void {
+    if (!this.#isUnreported) return
+    this.#isUnreported = false
+    const text = JSON.stringify({ tokens: this.tokens, atMs: this.#atMs, ...this.#rate })
+    this.#value.learnWrite(text, this.revision, this.#receivedAtMs)
+  }
+
+  /** Leaves withdrawals to the usual path, until that reports one. */
+  suspend(): void {
+    this.report()
+    this.tokens = 0
+  }
+
+  /** Records a withdrawal by the usual path, and the bucket that it has left. */
+  recordChange({ before, after, isRebased }: AtomicValueChange, bucket: Bucket): void {
+    const version = before.text === undefined ? 1 : isRebased ? before.kv!.version + 1 : Number.NaN
+    this.#record(bucket, version, after.modRevision)
+    this.#isUnreported = false
+    // The leader of an older version rebases nothing.
+    if (Number.isNaN(version) || !hasOnlyRate(bucket, this.#rate)) this.tokens = 0
+  }
+
+  #record({ tokens, atMs }: Pick<Bucket, 'tokens' | 'atMs'>, version: number, revision: number) {
+    const nowMs = this.#value.client.clock.now()
+    const gapMs = (nowMs - this.#receivedAtMs) / (version - this.#version)
+    this.#isQuiet = version === 1 || gapMs >= QUIET_GAP_MS
+    this.tokens = tokens
+    this.revision = revision
+    this.#atMs = atMs
+    this.#receivedAtMs = nowMs
+    this.#version = version
+  }
+
+  /**
+   * Whether to make way for a client that waits for its turn because its change cannot be rebased.
+   * That condition makes the transaction a third larger.
+   */
+  #mustLook(): boolean {
+    const nowMs = this.#value.client.clock.now()
+    if (nowMs - this.#lookedAtMs < LOOK_INTERVAL_MS) return false
+    if (this.#isQuiet && this.#skippedLooks++ < SKIPPED_LOOKS_MAX) return false
+    this.#lookedAtMs = nowMs
+    this.#skippedLooks = 0
+    return true
+  }
+}
