@@ -11,7 +11,14 @@ beforeEach(async () => {
 })
 afterEach(() => sim.stop())
 
-describe('a mutex', () => {
+describe.each([
+  ['a mutex', false],
+  ['a mutex that is expected to be free', true],
+])('%s', (_, usesShortPath) => {
+  beforeEach(() => {
+    sim.usesShortPath = usesShortPath
+  })
+
   test('creates its key only once if the response is lost', async () => {
     const { mutex, worker } = await sim.createContestant('a')
     void worker.injectFault('Txn', 'answerLost')

@@ -8,9 +8,11 @@ import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { acquireExpectingFree } from './free-lock.js'
 import { toHolder } from './key-descriptions.js'
 import { LockAcquirer } from './lock-acquirer.js'
 import { LockHandle } from './lock-handle.js'
+import type { KeyOwnership } from './lock-protocol.js'
 import { LockQueue } from './lock-queue.js'
 import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 
@@ -60,6 +62,7 @@ export class Mutex {
   readonly #sessionRunner: SessionRunner
   readonly name: string
   readonly owner: string
+  readonly #label: string
   readonly #queue: LockQueue
   readonly #acquirer: LockAcquirer
   readonly #shareAs: string | undefined
@@ -81,9 +84,10 @@ export class Mutex {
     this.#queue = new LockQueue(sessionRunner.client, name)
     this.name = name
     this.owner = owner
+    this.#label = `The lock '${name}'`
     this.#acquirer = new LockAcquirer(
       sessionRunner,
-      `The lock '${name}'`,
+      this.#label,
       { kind: 'mutex', name },
       (session) => session.getLocalLock(session.keyUnder(name)),
     )
@@ -112,10 +116,13 @@ export class Mutex {
    * @throws {LostError} if the session was lost or the key deleted during the wait.
    */
   async acquire(options: WaitLimitOptions = {}): Promise<Lock> {
-    const queue = this.#queue
-    const isFree = () => queue.emptyCondition
-    const held = await this.#acquirer.acquireWithin(queue, isFree, this.#createRequest(), options)
-    return new Lock(held, this.owner)
+    const { name, owner } = this
+    const join = (wait: WaitLimitOptions) => this.#join(wait)
+    const session = this.#shareAs === undefined && this.#sessionRunner.findLiveSession()
+    const acquired = session
+      ? acquireExpectingFree({ name, label: this.#label, owner, session, options, join })
+      : join(options)
+    return new Lock(await acquired, owner)
   }
 
   /**
@@ -164,6 +171,12 @@ export class Mutex {
     return keys.map((kv, i) =>
       withToJson({ state: i === 0 ? 'holding' : 'waiting', ...toHolder(kv) }),
     )
+  }
+
+  #join(options: WaitLimitOptions): Promise<KeyOwnership> {
+    const queue = this.#queue
+    const isFree = () => queue.emptyCondition
+    return this.#acquirer.acquireWithin(queue, isFree, this.#createRequest(), options)
   }
 
   #createRequest() {

@@ -44,6 +44,26 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     seedsMax: 50,
   },
   {
+    name: 'free-lock-not-checked',
+    description: 'The short path to a mutex creates its key although the queue is not empty.',
+    patches: [{ file: 'recipes/locks/free-key.js', find: '[isEmpty]', replace: '[]' }],
+    focus: { safetyMs: 10_000, faults: {}, weights: { mutex: 10, registers: 1 } },
+    seedsMax: 10,
+  },
+  {
+    name: 'direct-permits-undercounted',
+    description: 'The short path to permits has the leader take one token, however many it grants.',
+    patches: [
+      {
+        file: 'recipes/rate-limiter/direct-withdrawal.js',
+        find: 'change = { take,',
+        replace: 'change = { take: 1,',
+      },
+    ],
+    focus: { safetyMs: 10_000, faults: {}, weights: { crowds: 10, registers: 1 } },
+    seedsMax: 20,
+  },
+  {
     name: 'resume-without-write',
     description:
       'A resumed key is not written again, so the late release of the dead process deletes it.',

@@ -10,9 +10,14 @@ export interface Contestant extends SessionHolder {
 
 /** A simulated cluster whose processes compete for the mutex `m`. */
 export class MutexSimulation extends SessionSimulation {
+  /** Whether new processes first take a free lock, so that their next call takes the short path. */
+  usesShortPath = false
+
   /** Creates a process that uses the mutex. */
   async createContestant(owner: string, options: MutexOptions = {}): Promise<Contestant> {
     const holder = await this.createHolder(owner)
+    if (this.usesShortPath) await this.settle(new Mutex(holder.session, 'free').using(() => {}))
+    holder.worker.calls.delete('Txn')
     return { ...holder, mutex: new Mutex(holder.session, 'm', options) }
   }
 

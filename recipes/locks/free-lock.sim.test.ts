@@ -1,0 +1,196 @@
+/** The short path to a free mutex: what it costs if the lock is busy, and how its waits end. */
+
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
+import type { TxnRequest } from '../../client/wire/generated/rpc.js'
+import {
+  type Contestant,
+  MutexSimulation,
+} from '../../test/support/simulated-cluster/mutex-simulation.js'
+import { Mutex, Session, SessionSource } from '../index.js'
+
+let sim: MutexSimulation
+let a: Contestant
+let b: Contestant
+
+beforeEach(async () => {
+  sim = await MutexSimulation.start()
+  sim.usesShortPath = true
+  ;[a, b] = (await sim.createContestants(2)) as [Contestant, Contestant]
+})
+afterEach(() => sim.stop())
+
+function isShort(request: object): boolean {
+  const { success, failure = [] } = request as TxnRequest
+  return success.length === 1 && success[0]!.requestPut !== undefined && failure.length === 0
+}
+
+/** Holds back the next request of the short path. Returns a function that sends it. */
+const holdShortRequest = ({ worker }: Contestant) =>
+  sim.settle(worker.injectFault('Txn', 'held', isShort))
+
+/** Returns the number of transactions that a process sends for these calls. */
+async function countTxns({ worker }: Contestant, run: () => Promise<unknown>): Promise<number> {
+  worker.calls.clear()
+  await sim.settle(run())
+  return worker.calls.get('Txn') ?? 0
+}
+
+const use = ({ session }: Contestant, name: string) => new Mutex(session, name).using(() => {})
+
+test('a free lock takes two requests, of which the first is the short one', async () => {
+  let isReached = false
+  void a.worker.injectFault('Txn', 'held', isShort).then((send) => {
+    isReached = true
+    return send()
+  })
+  expect(await countTxns(a, () => use(a, 'm'))).toBe(2)
+  expect(isReached).toBe(true)
+})
+
+test('a burst of calls still shares its transactions', async () => {
+  const burst = () => Promise.all(Array.from({ length: 40 }, (_, i) => use(a, `order-${i}`)))
+  expect(await countTxns(a, burst)).toBe(2)
+})
+
+describe('a busy lock', () => {
+  beforeEach(() => sim.acquire(b.mutex))
+
+  const tryBusy = async () =>
+    expect(a.mutex.acquire({ waitMs: 0 })).rejects.toMatchObject({ code: 'busy' })
+
+  async function tryNewBusy(round: number) {
+    await new Mutex(b.session, `busy-${round}`).acquire()
+    const trying = new Mutex(a.session, `busy-${round}`).acquire({ waitMs: 0 })
+    await expect(trying).rejects.toMatchObject({ code: 'busy' })
+  }
+
+  test('costs one more request, and only the first time', async () => {
+    expect(await countTxns(a, tryBusy)).toBe(2)
+    for (let i = 0; i < 10; i++) {
+      for (let n = 0; n < i; n++) await sim.settle(use(a, 'free'))
+      expect(await countTxns(a, tryBusy)).toBe(1)
+    }
+  })
+
+  test.each([1, 3, 20])('after every %i free ones costs few more requests', async (freeCount) => {
+    const run = async () => {
+      for (let round = 0; round < 20; round++) {
+        for (let i = 0; i < freeCount; i++) await use(a, `order-${i}`)
+        await tryNewBusy(round)
+      }
+    }
+    expect(await countTxns(a, run)).toBeLessThanOrEqual(20 * (2 * freeCount + 1) + 5)
+  })
+
+  test('keeps later free locks from the short path only for a while', async () => {
+    for (let round = 0; round < 8; round++) {
+      await sim.settle(tryNewBusy(round))
+      for (let i = 0; i < 32; i++) await sim.settle(use(a, 'free'))
+    }
+    void use(a, 'free').catch(() => {})
+    await holdShortRequest(a)
+  })
+
+  test.each([0, 300, 3_000])('fails after a waitMs of %i, with its holder', async (waitMs) => {
+    const startMs = sim.now
+    const error = await sim.failure(a.mutex.acquire({ waitMs }))
+    expect(error).toMatchObject({ code: 'busy', heldBy: { owner: 'w1' } })
+    expect(sim.now - startMs).toBeGreaterThanOrEqual(waitMs)
+    expect(sim.now - startMs).toBeLessThan(waitMs + 100)
+    expect(await sim.keys()).toHaveLength(1)
+  })
+
+  test('counts the time of a slow short request towards waitMs', async () => {
+    const startMs = sim.now
+    const failing = a.mutex.acquire({ waitMs: 3_000 }).catch((error) => error)
+    const send = await holdShortRequest(a)
+    await sim.run(1_500)
+    await send()
+    expect(await sim.settle(failing)).toMatchObject({ code: 'busy' })
+    expect(sim.now - startMs).toBeLessThan(3_100)
+  })
+
+  test('serves the callers of a process in order, also one that came during the request', async () => {
+    const served: number[] = []
+    const call = (n: number) => a.mutex.using(() => served.push(n))
+    const calls = [call(1)]
+    const send = await holdShortRequest(a)
+    calls.push(call(2), call(3))
+    await send()
+    await sim.waitForQueueLength(b.mutex, 2)
+    await sim.settle(b.session.close())
+    await sim.settle(Promise.all(calls))
+    expect(served).toEqual([1, 2, 3])
+  })
+})
+
+describe('while its request is on the way', () => {
+  test.each([
+    ['cancelled', 60_000],
+    ['unavailable', 2_000],
+  ])('a call can fail with %s, and leaves no key', async (code, waitMs) => {
+    const controller = new AbortController()
+    const failing = a.mutex.acquire({ waitMs, signal: controller.signal }).catch((error) => error)
+    const send = await holdShortRequest(a)
+    if (code === 'cancelled') controller.abort()
+    expect(await sim.settle(failing)).toMatchObject({ code })
+    await send()
+    await sim.run(100)
+    expect(await sim.keys()).toEqual([])
+    expect((await sim.acquire(a.mutex, { waitMs: 0 })).held).toBe(true)
+  })
+
+  test('a call whose session is lost goes on with the next one', async () => {
+    const source = new SessionSource(a.worker.client)
+    const first = await sim.settle(source.get())
+    const acquiring = new Mutex(source, 'm').acquire()
+    await holdShortRequest(a)
+    await sim.settle(first.close())
+    expect((await sim.settle(acquiring)).key).toBe(source.current!.keyUnder('m'))
+  })
+
+  test('a process that blocks its event loop does not get a key that was withdrawn', async () => {
+    const acquiring = a.mutex.acquire()
+    await (await holdShortRequest(a))()
+    a.worker.clock.block()
+    await sim.run(100)
+    const other = await sim.acquire(b.mutex, { waitMs: 30_000 })
+    a.worker.clock.unblock()
+    expect(await sim.isPending(acquiring)).toBe(true)
+    await sim.release(other)
+    expect((await sim.settle(acquiring)).fencingToken).toBeGreaterThan(other.fencingToken)
+  })
+})
+
+test('on the pipeline, locks have one holder and rising tokens while the leader is killed', async () => {
+  const three = await MutexSimulation.start(3)
+  try {
+    const tokens = new Map<string, number>()
+    const held = new Set<string>()
+    let count = 0
+    const work = async (index: number) => {
+      const { client } = three.worker(`p${index}`, silentLog, 'auto')
+      const session = await Session.create(client, { ttlSeconds: 20 })
+      for (let i = 0; i < 60; i++) {
+        const name = i % 10 === 9 ? 'shared' : `own-${index}`
+        await new Mutex(session, name).using(async ({ fencingToken }) => {
+          expect(fencingToken).toBeGreaterThan(tokens.get(name) ?? 0)
+          expect(held.has(name)).toBe(false)
+          tokens.set(name, fencingToken)
+          held.add(name)
+          await client.kv.get('other')
+          held.delete(name)
+          count++
+        })
+      }
+    }
+    const working = Promise.all([0, 1, 2].map(work))
+    await three.until('locks', () => count > 40)
+    await three.members.kill(await three.members.leader())
+    await three.settle(working)
+    expect(await three.keys()).toEqual([])
+  } finally {
+    await three.stop()
+  }
+})
