@@ -6,7 +6,12 @@ import { Redis } from 'ioredis'
 import pg from 'pg'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
 import { type Client, connect } from '../../../client/index.js'
-import { Coordinator, Mutex, type RateLimit } from '../../../recipes/index.js'
+import {
+  Coordinator,
+  Mutex,
+  type RateLimit,
+  type RateLimiterOptions,
+} from '../../../recipes/index.js'
 import { conclave } from '../benchmark-cluster.js'
 import { createRedlock } from './redlock.js'
 import { type PeerServer, startPostgres, startRedis } from './servers.js'
@@ -91,7 +96,7 @@ export class Contenders {
     return (name, caller) => redlocks[caller % clients]!.using([name], LOCK_TTL_MS, async () => {})
   }
 
-  async rateLimiter(clients: number, rate: RateLimit): Promise<NamedCall> {
+  async rateLimiter(clients: number, rate: RateLimiterOptions): Promise<NamedCall> {
     const apps = await this.#openInstances(clients)
     return (name, caller) => apps[caller % clients]!.limiter(name, rate).take()
   }

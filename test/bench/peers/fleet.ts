@@ -7,6 +7,7 @@ import { conclave } from '../benchmark-cluster.js'
 import { formatQuantile, formatRatios, markdown, median } from '../report.js'
 import { WorkerProcess } from '../worker-process.js'
 import type { FleetPart, FleetTally } from './fleet-worker.js'
+import type { Timing } from './rows.js'
 import { startRedis } from './servers.js'
 
 const PROCESSES = 3
@@ -43,9 +44,9 @@ type Figures = Readonly<Record<'rate' | 'p99Ms' | 'fairness', number>>
 type Pair = readonly [ours: Figures, peer: Figures]
 
 /** Runs all rounds, and returns the table. */
-export async function measureFleets(roundCount: number, seconds: number): Promise<string> {
+export async function measureFleets(roundCount: number, timing: Timing): Promise<string> {
   const rounds: Pair[][] = []
-  while (rounds.length < roundCount) rounds.push(await measureRound(seconds))
+  while (rounds.length < roundCount) rounds.push(await measureRound(timing))
   const lines = ROWS.map((row, i) =>
     formatRow(
       row,
@@ -55,7 +56,7 @@ export async function measureFleets(roundCount: number, seconds: number): Promis
   return `${TITLE}\n\n${markdown(HEADER, lines)}\n`
 }
 
-async function measureRound(seconds: number): Promise<Pair[]> {
+async function measureRound(timing: Timing): Promise<Pair[]> {
   const running: { stop(): unknown }[] = []
   const keep = <T extends { stop(): unknown }>(one: T) => {
     running.unshift(one)
@@ -74,12 +75,8 @@ async function measureRound(seconds: number): Promise<Pair[]> {
         { length: row.clients },
         (_, i) => `row-${index}-${row.isShared ? 0 : i}`,
       )
-      const ours = await measure(
-        workers,
-        { contender: row.ours, port: member.port, names },
-        seconds,
-      )
-      const peer = await measure(workers, { contender: row.peer, port: redis.port, names }, seconds)
+      const ours = await measure(workers, { contender: row.ours, port: member.port, names }, timing)
+      const peer = await measure(workers, { contender: row.peer, port: redis.port, names }, timing)
       pairs.push([ours, peer])
       process.stderr.write(`  ${formatRow(row, pairs.slice(-1)).slice(0, -1).join('  ')}\n`)
     }
@@ -92,17 +89,16 @@ async function measureRound(seconds: number): Promise<Pair[]> {
 async function measure(
   workers: WorkerProcess[],
   fleet: FleetPart,
-  seconds: number,
+  { seconds, warmUpSeconds }: Timing,
 ): Promise<Figures> {
   const ask = <T>(name: string, getArgument: (index: number) => unknown) =>
     Promise.all(
       workers.map((worker, i) =>
-        worker.request<T>(name, getArgument(i), TIMEOUT_MS + 1_000 * seconds),
+        worker.request<T>(name, getArgument(i), TIMEOUT_MS + 1_000 * (seconds + warmUpSeconds)),
       ),
     )
   await ask('open', (i) => ({ ...fleet, names: fleet.names.filter((_, k) => k % PROCESSES === i) }))
-  // The first run is the warm-up.
-  await ask('run', () => seconds)
+  await ask('run', () => warmUpSeconds)
   const tallies = await ask<FleetTally>('run', () => seconds)
   await ask('close', () => null)
   const shares = tallies.flatMap((tally) => tally.shares)
