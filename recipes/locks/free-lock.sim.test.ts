@@ -7,7 +7,7 @@ import {
   type Contestant,
   MutexSimulation,
 } from '../../test/support/simulated-cluster/mutex-simulation.js'
-import { Mutex, Session, SessionSource } from '../index.js'
+import { MultiLock, Mutex, Session, SessionSource } from '../index.js'
 
 let sim: MutexSimulation
 let a: Contestant
@@ -51,6 +51,28 @@ test('a free lock takes two requests, of which the first is the short one', asyn
 test('a burst of calls still shares its transactions', async () => {
   const burst = () => Promise.all(Array.from({ length: 40 }, (_, i) => use(a, `order-${i}`)))
   expect(await countTxns(a, burst)).toBe(2)
+})
+
+describe.each(['session', 'source'])('of two calls in one turn on a %s', (kind) => {
+  type Base = Session | SessionSource
+  const calls = Object.entries({
+    acquire: (base: Base) => new Mutex(base, 'm').acquire(),
+    tryAcquire: (base: Base) => new Mutex(base, 'm').tryAcquire(),
+    reentrant: (base: Base) => new Mutex(base, 'm', { reentrant: true, owner: 'r' }).acquire(),
+    multiLock: (base: Base) => new MultiLock(base, ['m', 'n']).acquire(),
+    tryMultiLock: (base: Base) => new MultiLock(base, ['m', 'n']).tryAcquire(),
+  })
+
+  test.each(calls)('%s gets the lock if it is the first', async (_, call) => {
+    const base = kind === 'session' ? a.session : new SessionSource(a.worker.client)
+    for (const [, later] of calls) {
+      await sim.settle(new Mutex(base, 'free').using(() => {}))
+      const [first, second] = [call(base), later(base)]
+      expect(await sim.isPending(first)).toBe(false)
+      await sim.settle((await first)!.release())
+      await sim.settle(second.then((lock) => lock?.release()))
+    }
+  })
 })
 
 describe('a busy lock', () => {

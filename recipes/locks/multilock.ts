@@ -14,6 +14,7 @@ import type { Callback, CallbackTerms } from '../core/callbacks/callback.js'
 import { checkName, checkNotEmpty } from '../core/checks/names.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
+import { keepCallOrder } from '../core/merging/lone-call.js'
 import { onAbort } from '../core/retry/abort.js'
 import { markWaiting } from '../core/session/local-lock.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
@@ -110,7 +111,8 @@ export class MultiLock {
     })
   }
 
-  #acquire(options: WaitOptions): Promise<MultiLockHeld> {
+  async #acquire(options: WaitOptions): Promise<MultiLockHeld> {
+    await keepCallOrder(this.#sessionRunner.client)
     return this.#sessionRunner.run(options, this.#label, async (session, waiting) => {
       let all = await this.#tryLockAll(session, waiting)
       while (all === undefined) all = await this.#lockEach(session, waiting)
@@ -123,6 +125,7 @@ export class MultiLock {
    * Fails with `deadline-exceeded` after `timeoutMs`, and otherwise like {@link acquire}.
    */
   async tryAcquire(options: WaitOptions = {}): Promise<MultiLockHeld | undefined> {
+    await keepCallOrder(this.#sessionRunner.client)
     return this.#sessionRunner.runWithClientTimeout(options, this.#label, (session, waiting) =>
       this.#tryLockAll(session, waiting),
     )

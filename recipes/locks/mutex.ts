@@ -3,6 +3,7 @@
 import type { RequestOptions } from '../../client/index.js'
 import { checkBoolean, checkOptionNames, type Known, withToJson } from '../../client/internal.js'
 import { checkNotEmpty } from '../core/checks/names.js'
+import { isLoneCall, keepCallOrder } from '../core/merging/lone-call.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
@@ -118,9 +119,10 @@ export class Mutex {
   async acquire(options: WaitLimitOptions = {}): Promise<Lock> {
     const { name, owner } = this
     const join = (wait: WaitLimitOptions) => this.#join(wait)
+    const isAlone = await isLoneCall(this.#sessionRunner.client)
     const session = this.#shareAs === undefined && this.#sessionRunner.findLiveSession()
     const acquired = session
-      ? acquireExpectingFree({ name, label: this.#label, owner, session, options, join })
+      ? acquireExpectingFree({ name, label: this.#label, owner, session, options, isAlone, join })
       : join(options)
     return new Lock(await acquired, owner)
   }
@@ -130,6 +132,7 @@ export class Mutex {
    * Fails with `deadline-exceeded` after `timeoutMs`, and otherwise like {@link acquire}.
    */
   async tryAcquire(options: WaitOptions = {}): Promise<Lock | undefined> {
+    await keepCallOrder(this.#sessionRunner.client)
     const freeConditions = [this.#queue.emptyCondition]
     const held = await this.#acquirer.tryAcquire(
       this.#queue,

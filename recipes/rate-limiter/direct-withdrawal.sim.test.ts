@@ -39,6 +39,16 @@ test('each call takes one request and knows what is left, up to the refusal', as
   }
 })
 
+test('the last permit goes to take(), and not to a later acquire() of the same turn', async () => {
+  const [a] = await start(1)
+  const limiter = await open(a!, { limit: 1, intervalMs: 1_000 })
+  for (let round = 0; round < 2; round++) {
+    const [first] = await sim.settle(Promise.all([limiter.take(), limiter.acquire()]))
+    expect(first.granted).toBe(true)
+    await sim.run(2_000)
+  }
+})
+
 test('concurrent calls for many names still share a transaction', async () => {
   const [a] = await start(1)
   await open(a!)

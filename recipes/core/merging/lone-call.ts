@@ -14,3 +14,6 @@ export async function isLoneCall(client: Keyspace): Promise<boolean> {
   if (--burst.pendingCount === 0) burst.size = 0
   return isAlone
 }
+
+/** Waits as long as {@link isLoneCall}, so that a call does not overtake an earlier one that asks it. */
+export const keepCallOrder: (client: Keyspace) => Promise<unknown> = isLoneCall
