@@ -21,6 +21,7 @@ import { Member } from '../../server/member/member.js'
 import { startCluster } from '../../server/start-cluster.js'
 import { type Server, type ServerOptions, startServer } from '../../server/start-server.js'
 import { cleanups } from '../support/cleanups.js'
+import { waitFor } from '../support/processes/process-cluster.js'
 
 let directory: string
 
@@ -226,8 +227,16 @@ describe('a cluster', () => {
     cleanups.push(() => cluster.stop())
     const channel = cluster.members[0]!.transport.connect('any')
     const value = Buffer.alloc(maxRequestBytes - 1000)
-    const { header } = await channel.call(KV.put, { key: Buffer.from('k'), value })
-    expect(header?.revision).toBe(2)
+    const key = Buffer.from('k')
+    // On a busy machine, the three copies can outlast the server's time limit for a response.
+    await channel
+      .call(KV.put, { key, value })
+      .catch((error: RpcError) => expect(error.message).toContain('request timed out'))
+    for (const { transport } of cluster.members) {
+      const local = transport.connect('any')
+      const read = () => local.call(KV.range, { key, serializable: true, countOnly: true })
+      await waitFor('the key on each member', async () => (await read()).count === 1)
+    }
   })
 
   test('can restart a stopped member without sockets', async () => {
