@@ -194,8 +194,11 @@ export class JobProcessor {
     const modRevision = (decision.replaces ?? view.state)?.modRevision ?? 0
     if (lane.openStep?.modRevision !== modRevision)
       lane.openStep = { modRevision, sinceMs: cycle.nowMs }
-    const leftMs = lane.openStep.sinceMs + rank * this.#options.standInMs - cycle.nowMs
-    if (leftMs > 0) return cycle.wallMs + Math.ceil(leftMs)
+    const waitMs = rank * this.#options.standInMs
+    const leftMs = lane.openStep.sinceMs + waitMs - cycle.nowMs
+    const isStandingIn = local.standIn?.lane === name && cycle.nowMs < local.standIn.untilMs
+    // Ticks that became due during the wait would fall ever further behind if each waited again.
+    if (leftMs > 0 && !isStandingIn) return cycle.wallMs + Math.ceil(leftMs)
     if (!this.#role.isMember) {
       this.#role.reportOverdueWork()
       this.#context.scheduleCycle()
@@ -205,6 +208,7 @@ export class JobProcessor {
     const step = hasRoom ? decision : decideWhileFull(view, wallMs)
     if (!hasRoom) cycle.queue.add('start', local)
     if (typeof step === 'number') return step
+    if (rank > 0 && leftMs <= 0) local.standIn = { lane: name, untilMs: cycle.nowMs + waitMs }
     if (this.canWrite) void this.#commit(lane, view, step, cycle.session)
     else {
       lane.delayed = { session: cycle.session, wallMs }

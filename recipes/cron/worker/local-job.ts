@@ -44,6 +44,8 @@ export class LocalJob {
   /** Keyed by the lane's name within the job. Undefined while there are none. */
   lanes: Map<string, LocalLane> | undefined
   history: LocalHistory | undefined
+  /** The lane in which this node acts without waiting for others, up to a monotonic time. */
+  standIn: { readonly lane: string; readonly untilMs: number } | undefined
   /** Since when no node can run the job, on the monotonic clock; `Infinity` once reported. */
   unservedSinceMs: number | undefined
   /** Whether it has been reported that the last handled tick is in the future. */

@@ -14,7 +14,7 @@ import { waitForChange } from '../../core/waiting/wait-for-change.js'
 /** Receives the changes of a node's place. */
 export interface LineListener {
   changed(): void
-  /** Another client has deleted the node's key. */
+  /** The renewal thread or another client has deleted the node's key. */
   deleted(): void
   /** The line could not be read, and is read again after `delayMs`. */
   retrying(error: unknown, delayMs: number): void
@@ -38,7 +38,7 @@ export class StandbyLine {
   }
 
   /** Follows the place of this key, until the session is lost or the next call. */
-  follow({ client, signal: lost }: Session, key: string): void {
+  follow({ client, signal: lost, waitingKeys }: Session, key: string): void {
     this.stop()
     const controller = new AbortController()
     this.#controller = controller
@@ -47,6 +47,9 @@ export class StandbyLine {
       signal,
       onAbort(lost, () => controller.abort()),
     )
+    // A node whose event loop is blocked must not keep the next one from following the group.
+    const waitingKey = waitingKeys?.add(key)
+    onAbort(signal, () => waitingKey?.end())
     // Greater keys come first, because etcd reads a whole range to sort it in descending order.
     const line = { from: key, to: `${key.slice(0, key.lastIndexOf('/'))}0` }
     const pass = async () => {

@@ -103,10 +103,11 @@ describe('no tick is lost or doubled', () => {
     for (let dead = 1; dead <= 8; dead++) {
       sim.kill(nodes.find(({ cron }) => cron.node === listRunners('beat').at(-1))!.worker)
       const before = sim.calls.length
-      // A second until the tick, and one in which a new member waits for the clocks of dead ones.
-      await sim.until('a run', () => sim.calls.length > before, 2_100 + 2_000 * dead)
+      // A second until the tick, and two in which a new member asks twice for the clocks of dead ones.
+      const limitMs = 1_100 + 2_000 * dead + (dead < 5 ? 0 : 2_000)
+      await sim.until('a run', () => sim.calls.length > before, limitMs)
     }
-    expect(new Set(sim.ticks('beat')).size).toBe(sim.calls.length)
+    expectEveryTickOnce(0)
   })
 
   test('if all members close at once, again and again', async () => {
@@ -125,6 +126,33 @@ describe('no tick is lost or doubled', () => {
     for (const node of nodes) if (node !== survivor) sim.kill(node.worker)
     await sim.run(7_000)
     expectEveryTickOnce(0)
+  })
+
+  test('if all nodes but one that was not following block their event loops', async () => {
+    await start(SIZE, [BEAT], { ttlSeconds: 10 })
+    const [healthy] = await listSleepers()
+    const blocked = nodes.filter((node) => node !== healthy)
+    for (const { worker } of blocked) worker.clock.block()
+    await sim.run(30_000)
+    expectEveryTickOnce(12_000)
+    for (const { worker } of blocked) worker.clock.unblock()
+    await sim.run(70_000)
+    expectEveryTickOnce(0)
+    expect((await sim.settle(healthy!.cron.jobs()))[0]!.nodes).toHaveLength(SIZE)
+  })
+
+  test('and the delay does not grow, while a node stands in for two others', async () => {
+    const [{ cron }] = (await start(SIZE, [BEAT], { ttlSeconds: 10 })) as [CronNode]
+    const order = (await sim.settle(cron.jobs()))[0]!.nodes
+    const blocked = nodes.filter((node) => order.slice(0, 2).includes(node.cron.node))
+    for (const { worker } of blocked) worker.clock.block()
+    for (let second = 0; second < 30; second++) {
+      await sim.run(1_000)
+      expectEveryTickOnce(4_100)
+    }
+    for (const { worker } of blocked) worker.clock.unblock()
+    await sim.run(10_000)
+    expect(listRunners('beat').slice(-4)).toEqual(Array(4).fill(order[0]))
   })
 
   test('in an outage that ends every session', async () => {
