@@ -122,6 +122,25 @@ test('a call that gets no response fails in time, and takes its token at most on
   expect([998, 999]).toContain(await sim.settle(other.available()))
 })
 
+test.each([
+  ['request', 999],
+  ['response', 998],
+])('a call whose %s is lost with its connection takes one token', async (lost, leftMeanwhile) => {
+  const [a, b] = await start(2)
+  const [limiter, other] = [await open(a!), await open(b!)]
+  await sim.settle(limiter.take())
+  const [client, member] = [a!.name, sim.members.machines[0]!.name]
+  if (lost === 'request') sim.members.network.cut(client, member)
+  else sim.members.network.cut(member, client)
+  const taking = limiter.take({ timeoutMs: 60_000 })
+  await sim.run(500)
+  expect(await sim.settle(other.available())).toBe(leftMeanwhile)
+  sim.members.network.breakConnections(client)
+  sim.heal()
+  expect(await sim.settle(taking)).toMatchObject({ granted: true, remaining: 998 })
+  expect(await sim.settle(other.available())).toBe(998)
+})
+
 test('each permit takes one token while the leader is killed', async () => {
   const limiters: RateLimiter[] = []
   for (const worker of await start(4, 3)) limiters.push(await open(worker, { ...SLOW, burst: 200 }))
