@@ -2,7 +2,7 @@
 
 import { prefixEnd } from '../../client/index.js'
 import { CompareTarget, commitWire, toBytes } from '../../client/internal.js'
-import { isOutcomeUnknown } from '../core/errors.js'
+import { hasCode, isOutcomeUnknown } from '../core/errors.js'
 import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { type LocalLock, markWaiting } from '../core/session/local-lock.js'
 import { deleteLockKey, readKey } from '../core/session/own-key.js'
@@ -19,10 +19,10 @@ export interface FreeKeyRequest {
 
 /**
  * Creates the key if its queue is empty. The request has no signal, so that its outcome is known.
- * Never rejects: the join that follows meets the same error.
  *
  * @param localLock must be free.
  * @returns undefined if the key is not granted, or no longer wanted. It is then deleted.
+ * @throws {ConclaveError} `permission-denied`. Other errors are left to the join that follows.
  */
 export async function takeFreeKey(
   localLock: LocalLock,
@@ -35,7 +35,7 @@ export async function takeFreeKey(
   const waitingKey = markWaiting(localLock)
   const settle = trackRequest(client)
   let token: number | undefined
-  let mayExist = false
+  let failure: unknown
   try {
     const key = toBytes(localLock.key, 'key')
     const prefix = key.subarray(0, key.lastIndexOf(0x2f) + 1)
@@ -51,7 +51,7 @@ export async function takeFreeKey(
     else RecentJoins.of(client).recordWrongPrediction(`${name}/`)
   } catch (error) {
     RecentJoins.of(client).record(`${name}/`, false)
-    mayExist = isOutcomeUnknown(error)
+    failure = error
   }
   settle()
   const isCertain = waitingKey?.end() ?? true
@@ -61,12 +61,13 @@ export async function takeFreeKey(
     return held
   }
   try {
-    if (mayExist) token = await findLateKey(localLock)
+    if (isOutcomeUnknown(failure)) token = await findLateKey(localLock)
     if (token !== undefined && session.alive) await deleteLockKey(localLock, token)
   } catch {
     localLock.deleteKeyLater()
   }
   localLock.release()
+  if (hasCode(failure, 'permission-denied')) throw failure
   return undefined
 }
 

@@ -78,20 +78,27 @@ describe.each(['session', 'source'])('of two calls in one turn on a %s', (kind) 
 describe('a busy lock', () => {
   beforeEach(() => sim.acquire(b.mutex))
 
-  const tryBusy = async () =>
-    expect(a.mutex.acquire({ waitMs: 0 })).rejects.toMatchObject({ code: 'busy' })
+  const tryBusy = async (waitMs = 2_000) =>
+    expect(a.mutex.acquire({ waitMs })).rejects.toMatchObject({ code: 'busy' })
 
   async function tryNewBusy(round: number) {
     await new Mutex(b.session, `busy-${round}`).acquire()
-    const trying = new Mutex(a.session, `busy-${round}`).acquire({ waitMs: 0 })
+    const trying = new Mutex(a.session, `busy-${round}`).acquire({ waitMs: 2_000 })
     await expect(trying).rejects.toMatchObject({ code: 'busy' })
   }
 
+  /** Number of transactions with which a caller joins the queue and leaves it. */
+  const USUAL_COUNT = 2
+
+  test('costs a caller with a short waitMs no request more', async () => {
+    expect(await countTxns(a, () => tryBusy(0))).toBe(1)
+  })
+
   test('costs one more request, and only the first time', async () => {
-    expect(await countTxns(a, tryBusy)).toBe(2)
+    expect(await countTxns(a, tryBusy)).toBe(USUAL_COUNT + 1)
     for (let i = 0; i < 10; i++) {
       for (let n = 0; n < i; n++) await sim.settle(use(a, 'free'))
-      expect(await countTxns(a, tryBusy)).toBe(1)
+      expect(await countTxns(a, tryBusy)).toBe(USUAL_COUNT)
     }
   })
 
@@ -102,7 +109,7 @@ describe('a busy lock', () => {
         await tryNewBusy(round)
       }
     }
-    expect(await countTxns(a, run)).toBeLessThanOrEqual(20 * (2 * freeCount + 1) + 5)
+    expect(await countTxns(a, run)).toBeLessThanOrEqual(20 * (2 * freeCount + USUAL_COUNT) + 5)
   })
 
   test('keeps later free locks from the short path only for a while', async () => {
@@ -131,6 +138,23 @@ describe('a busy lock', () => {
     await send()
     expect(await sim.settle(failing)).toMatchObject({ code: 'busy' })
     expect(sim.now - startMs).toBeLessThan(3_100)
+  })
+
+  describe.each([400, 700, 1_100, 1_500, 2_500])('with responses that take %i ms', (distanceMs) => {
+    test.each([2_000, 3_000, 5_000])('fails soon after a waitMs of %i', async (waitMs) => {
+      a.worker.link.distanceMs = distanceMs
+      const startMs = sim.now
+      const error = await sim.failure(a.mutex.acquire({ waitMs }))
+      expect(sim.now - startMs).toBeGreaterThanOrEqual(waitMs)
+      // A signal does not end the link's delay, which the read of the holder therefore takes in full.
+      expect(sim.now - startMs).toBeLessThan(waitMs + Math.max(1_000, distanceMs) + 100)
+      if (2 * distanceMs >= waitMs) expect(error.code).toBe('unavailable')
+      else
+        expect(error).toMatchObject({
+          code: 'busy',
+          message: expect.stringMatching(`${waitMs} ms`),
+        })
+    })
   })
 
   test('serves the callers of a process in order, also one that came during the request', async () => {
