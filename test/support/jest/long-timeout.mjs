@@ -1,5 +1,8 @@
-/** Gives the tests of the project `sim` 20 minutes each, because CI runs them with a low priority. */
+/**
+ * Sets the time limit for each test of the project `sim`. CI runs these tests with a low priority, so
+ * they get a tenth of a core until the slow tests end. In a full run, that takes an hour.
+ */
 
 import { jest } from '@jest/globals'
 
-jest.setTimeout(1_200_000)
+jest.setTimeout((process.env.TEST_DEPTH === 'full' ? 120 : 20) * 60_000)
