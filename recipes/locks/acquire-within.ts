@@ -3,7 +3,12 @@
 import { ConclaveError, type ErrorCode, type Holder } from '../../client/index.js'
 import { hasCode, isTransient } from '../core/errors.js'
 import type { BlockLimit, WaitOptions } from '../core/waiting/wait-context.js'
-import { limitWait, RESPONSE_MS, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import {
+  isShortWait,
+  limitWait,
+  RESPONSE_MS,
+  type WaitLimitOptions,
+} from '../core/waiting/wait-limit.js'
 import { describeHolder, type HolderReader, isCallerTimeout } from '../core/waiting/wait-timeout.js'
 import { describeOwnHold } from './enclosing-locks.js'
 
@@ -31,7 +36,7 @@ export function acquireWithin<T>(options: WaitLimitOptions, how: Acquisition<T>)
   const wait = limitWait(options, how.confirm)
   const { waitMs } = options
   if (waitMs === undefined) return how.acquire(wait)
-  const acquired = waitMs < RESPONSE_MS ? acquireSoon(how, waitMs, wait) : how.acquire(wait)
+  const acquired = isShortWait(waitMs) ? acquireSoon(how, waitMs, wait) : how.acquire(wait)
   return acquired.catch((error: unknown) => {
     if (!isTransient(error) || (how.ownCode && hasCode(error, how.ownCode))) throw error
     if (isCallerTimeout(error, options.signal)) throw error

@@ -39,6 +39,11 @@ export const WAIT_LIMIT_NAMES: Known<keyof WaitLimitOptions> = {
 /** A cluster that responds within this time is not down, in milliseconds. */
 export const RESPONSE_MS = 2_000
 
+/** Returns whether a wait may be over before the cluster has responded. */
+export function isShortWait(waitMs: number | undefined): waitMs is number {
+  return waitMs !== undefined && waitMs < RESPONSE_MS
+}
+
 /** Checks `waitMs`, also against its older name. @throws {ConclaveError} `invalid-argument`. */
 export function checkWaitMs({ waitMs, timeoutMs }: WaitLimitOptions): void {
   if (waitMs === undefined) return
@@ -59,6 +64,6 @@ export function limitWait(options: WaitLimitOptions, confirm?: BlockLimit['confi
   checkOptionNames(options, WAIT_LIMIT_NAMES)
   checkWaitMs(options)
   const { signal, waitMs, timeoutMs = waitMs } = options
-  if (waitMs === undefined || waitMs >= RESPONSE_MS) return { signal, timeoutMs }
+  if (!isShortWait(waitMs)) return { signal, timeoutMs }
   return withBlockLimit({ signal, timeoutMs: RESPONSE_MS }, { waitMs, confirm })
 }
