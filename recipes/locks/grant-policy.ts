@@ -12,6 +12,11 @@ export interface Blockers {
   readonly watched: readonly WatchTarget[]
   /** Set if this is the only older key with the policy's `queuePrefix`. */
   readonly onlyKey?: Uint8Array | undefined
+  /**
+   * With {@link GrantPolicy.allowsPassing}: no key of this kind with this token or a higher one has been
+   * passed. Undefined if the read does not show that.
+   */
+  readonly oldestUnpassed?: number | undefined
   /** A clause for the timeout error, such as "the key a/b is in front". */
   readonly reason: string
 }
@@ -42,6 +47,8 @@ export interface ResumableQueue {
 export interface GrantPolicy {
   /** If set, a new key is granted whenever no key has this prefix. It must include the new key. */
   readonly queuePrefix?: string
+  /** Whether a newer key can get the lock before the caller of an older one has it. */
+  readonly allowsPassing?: boolean
   /** Conditions for creating the key, in addition to the condition that it does not exist yet. */
   joinConditions?(): readonly Compare[]
   /**
@@ -56,6 +63,8 @@ export interface GrantPolicy {
   createReadOps(token: number): readonly Op[]
   /** Returns what blocks the key with the create revision `token`. Undefined if it is granted. */
   findBlockers(results: readonly OpResult[], token: number): Blockers | undefined
+  /** Called before a granted key is held. Lets the keys that it has passed find that out. */
+  recordPassing?(waiting: WaitContext): Promise<void> | undefined
   /** Called once the key is held. */
   onGranted?(held: GrantedKey): void
   /** Reads the oldest holder, for a timeout error. Undefined if there is none. */

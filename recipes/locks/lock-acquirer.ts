@@ -72,21 +72,15 @@ export class LockAcquirer {
   ): Promise<KeyOwnership> {
     const { value, shareAs } = request
     const text = typeof value === 'string' ? value : [Buffer.from(value).toString('base64')]
-    const groupId = JSON.stringify([shareAs, text])
+    const groupId = JSON.stringify([this.#label, shareAs, text])
     return this.#runObserved(options, (localLock, callerWait, session) => {
       callerWait.setHolderReader((read) => policy.readHolder(read))
-      return waitInSharedPlace(
-        session,
-        this.#label,
-        groupId,
-        callerWait,
-        async (waiting, reads) => {
-          const shared = await localLock.acquire(waiting, shareAs)
-          if (shared !== undefined) return shared as KeyOwnership
-          const attempt = new LockAttempt(policy, localLock, waiting, this.#label, request)
-          return (await attempt.run(reads))!
-        },
-      )
+      return waitInSharedPlace(session, policy, groupId, callerWait, async (waiting, reads) => {
+        const shared = await localLock.acquire(waiting, shareAs)
+        if (shared !== undefined) return shared as KeyOwnership
+        const attempt = new LockAttempt(policy, localLock, waiting, this.#label, request)
+        return (await attempt.run(reads))!
+      })
     }).catch(rethrowNamingOwnHold)
   }
 

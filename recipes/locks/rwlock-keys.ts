@@ -33,6 +33,7 @@ export type RWKind = 'read' | 'write'
  * writer, which leaves with the release or the downgrade.
  */
 export class RWLockKeys implements GrantPolicy, ResumableQueue {
+  readonly allowsPassing = true
   /** All keys. Tells a waiting writer which key blocks it. */
   readonly queue: LockQueue
   readonly #writerRange: { readonly prefix: string }

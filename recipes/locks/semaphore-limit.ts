@@ -102,6 +102,16 @@ export class SemaphoreLimit {
     )
   }
 
+  /** Makes an option the latest one, unless the limit has changed or the user may not write it. */
+  async storeLatest({ kv }: StoredLimit, option: number, waiting: WaitContext): Promise<void> {
+    const put = () => this.#put(kv.modRevision, kv.lease !== 0n, { [this.#optionKey]: option })
+    try {
+      await retryWhileWaiting(waiting, () => waiting.race(put(), 0))
+    } catch (error) {
+      if (!hasCode(error, 'permission-denied')) throw error
+    }
+  }
+
   /** Records that a caller with this option has used the semaphore. Writes in the background. */
   recordUse({ kv, first, latest, isFixed }: StoredLimit, option: number | undefined): void {
     const hasLease = kv.lease !== 0n

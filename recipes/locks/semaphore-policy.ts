@@ -46,10 +46,14 @@ const ASSUMED_LIMIT = 100
  * another limit, as during a deployment. The permits that are held never exceed the highest limit,
  * since the newest holder has counted all others.
  *
+ * A claim passes a waiting one only with a higher limit. Before it is held, the latest stored limit
+ * must be high enough to explain that, or newer than the passed claim ({@link findOldestUnpassed}).
+ *
  * The limit also bounds the number of claims that must be read, since each claim has at least one
  * permit.
  */
 export class SemaphorePolicy implements GrantPolicy {
+  readonly allowsPassing = true
   readonly #keys: SemaphoreKeys
   /** Number of permits in the claim. */
   readonly permits: number
@@ -59,12 +63,18 @@ export class SemaphorePolicy implements GrantPolicy {
   #limit: number
   /** The claims whose followers this one wakes once it is granted. */
   #claimsToPut: readonly KeyValue[] = []
+  /** The stored limit, if the granted claim has passed others that do not fit within it. */
+  #exceeded: StoredLimit | undefined
 
   constructor(keys: SemaphoreKeys, permits: number, option: number | undefined) {
     this.#keys = keys
     this.permits = permits
     this.#option = option
     this.#limit = option ?? ASSUMED_LIMIT
+  }
+
+  recordPassing(waiting: WaitContext): Promise<void> | undefined {
+    return this.#exceeded && this.#keys.limit.storeLatest(this.#exceeded, this.#limit, waiting)
   }
 
   onGranted(held: GrantedKey): void {
@@ -112,6 +122,7 @@ export class SemaphorePolicy implements GrantPolicy {
     if (needsMore) return { watched: [], reason: 'the limit has changed' }
     const taken = isComplete ? sumPermits(older) : Number.POSITIVE_INFINITY
     if (taken + this.permits <= limit) {
+      this.#exceeded = taken > (stored?.latest ?? limit) ? stored : undefined
       const claims = oldest!.kvs.slice(older.length)
       this.#claimsToPut = findClaimsToPut(claims, limit - taken)
       // Older versions would take this claim for a waiting one, and watch only its key.
@@ -120,12 +131,14 @@ export class SemaphorePolicy implements GrantPolicy {
       return undefined
     }
     const before = last!.kvs.find(({ createRevision }) => createRevision < token)!
+    const oldestUnpassed = stored && findOldestUnpassed(oldest!.kvs, limit, stored)
     if (taken > limit && stored !== undefined && this.#willBePut(before, stored))
       return {
         watched: [{ keyOrRange: before.key, filters: [] }],
         reason: describeKeyInFront(before),
+        oldestUnpassed,
       }
-    return this.#findBlockersAtFront(isComplete ? older : undefined)
+    return { ...this.#findBlockersAtFront(isComplete ? older : undefined), oldestUnpassed }
   }
 
   async readHolder(options: RequestOptions): Promise<Holder | undefined> {
@@ -159,4 +172,15 @@ export class SemaphorePolicy implements GrantPolicy {
       reason: `not enough permits are free (limit ${this.#limit})`,
     }
   }
+}
+
+/** Returns {@link Blockers.oldestUnpassed} for claims with this limit, given the oldest claims. */
+function findOldestUnpassed(claims: readonly KeyValue[], limit: number, stored: StoredLimit) {
+  if (stored.latest > limit) return undefined
+  let sum = 0
+  for (const claim of claims) {
+    sum += decodeClaim(claim).permits
+    if (sum > limit) return Math.max(claim.createRevision, stored.latestRevision)
+  }
+  return undefined
 }

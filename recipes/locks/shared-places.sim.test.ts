@@ -1,6 +1,6 @@
 /** Overloaded locks, and the order in which the waiters of one process and of several are served. */
 
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
 import { FleetSimulation } from '../../test/support/simulated-cluster/fleet-simulation.js'
 import { Election, Mutex, RWLock, Semaphore, type WaitOptions } from '../index.js'
@@ -108,25 +108,71 @@ test('a caller does not get a lock that its place had lost before the call', asy
   expect(await sim.failure(second)).toMatchObject({ reason: 'deleted' })
 })
 
-test.each(['acquire', 'tryAcquire'] as const)(
-  'a caller gets a higher token than a permit from %s that came before its call',
-  async (method) => {
-    const withLimit = (limit: number) => new Semaphore(clients[0]!, 'x', { limit })
-    const held = await sim.settle(new Semaphore(clients[1]!, 'x', { limit: 1 }).acquire())
-    const first = new AbortController()
-    withLimit(1)
-      .acquire({ signal: first.signal })
-      .catch(() => {})
-    await sim.run(500)
-    const overtaking = (await sim.settle(withLimit(3)[method]()))!
-    await sim.settle(overtaking.release())
-    const later = withLimit(1).acquire()
-    await sim.run(500)
-    first.abort()
-    await sim.settle(held.release())
-    const permit = await sim.settle(later)
-    expect(permit.fencingToken).toBeGreaterThan(overtaking.fencingToken)
-    await sim.settle(permit.release())
-    expect((await sim.keys()).filter((key) => !key.startsWith('x/limit'))).toEqual([])
+const toPermit =
+  (limit: number, permits = 1) =>
+  (client: Client, options?: WaitOptions) =>
+    new Semaphore(client, 'x', { limit }).acquire({ ...options, permits })
+const read = (client: Client, options?: WaitOptions) =>
+  new RWLock(client, 'x').read.acquire(options)
+
+interface Passing {
+  /** The lock in front. */
+  readonly block: Acquire
+  /** Whether that is released before the other call passes. */
+  readonly isFreed?: boolean
+  readonly wait: typeof read | ReturnType<typeof toPermit>
+  pass(client: Client): Promise<{ fencingToken: number; release(): Promise<void> } | undefined>
+}
+
+const PASSINGS: Record<string, Passing> = {
+  'a higher limit': { block: toPermit(1), wait: toPermit(1), pass: toPermit(3) },
+  'a try with a higher limit': {
+    block: toPermit(1),
+    wait: toPermit(1),
+    pass: (client) => new Semaphore(client, 'x', { limit: 3 }).tryAcquire(),
   },
-)
+  'a limit that is raised and lowered again': {
+    block: toPermit(1),
+    wait: toPermit(1),
+    async pass(client) {
+      const semaphore = new Semaphore(client, 'x')
+      await semaphore.setLimit(3)
+      const permit = await semaphore.acquire()
+      await semaphore.setLimit(1)
+      return permit
+    },
+  },
+  'the same limit': { block: toPermit(2, 2), isFreed: true, wait: toPermit(2), pass: toPermit(2) },
+  'a reader': { block: KINDS.writer, isFreed: true, wait: read, pass: read },
+}
+
+describe.each(Object.entries(PASSINGS))('after %s has passed a place', (_, passing) => {
+  const { block, isFreed, wait, pass } = passing
+
+  test.each([50, 3_000])('a new caller gets a higher token, with %i ms to join', async (joinMs) => {
+    const [near, far] = [sim.worker('near'), sim.worker('far')]
+    // A client that has just stored its option does not store it again in the background.
+    await sim.settle((await sim.settle(wait(clients[1]!))).release())
+    if (!isFreed) await sim.settle((await sim.settle(toPermit(3)(near.client))).release())
+    const held = await sim.settle(block(clients[1]!))
+    await sim.run(200)
+    const first = new AbortController()
+    const passed = wait(far.client, { signal: first.signal })
+    passed.then((lock) => lock.release()).catch(() => {})
+    await sim.run(500)
+    far.link.distanceMs = 400
+    if (isFreed) await sim.settle(held.release())
+    const earlier = (await sim.settle(pass(near.client)))!
+    await sim.settle(earlier.release())
+
+    const later = wait(far.client)
+    await sim.run(joinMs)
+    first.abort()
+    if (!isFreed) await sim.settle(held.release())
+    const lock = await sim.settle<Awaited<typeof later>>(later)
+    expect(lock.fencingToken).toBeGreaterThan(earlier.fencingToken)
+    await sim.settle(lock.release())
+    await sim.run(3_000)
+    expect((await sim.keys()).filter((key) => !key.startsWith('x/limit'))).toEqual([])
+  })
+})

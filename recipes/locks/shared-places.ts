@@ -2,10 +2,14 @@
  * Lets the callers of one session share their places in a queue, so that an overloaded lock keeps
  * serving. Under overload, the oldest places belong to callers whose time is nearly up. If each took
  * its place with it, the lock would pass from one withdrawn key to the next.
+ *
+ * A caller must get a higher token than every holder before its call. Where a newer key can pass an
+ * older one, a caller therefore moves only into places that a read after its call shows as not passed.
  */
 
 import type { SessionLease } from '../core/session/session-lease.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
+import type { Blockers, GrantPolicy } from './grant-policy.js'
 
 /** For an attempt whose caller may change. */
 export interface PlaceReads {
@@ -13,8 +17,8 @@ export interface PlaceReads {
   onRead(): void
   /** Whether the present caller has called after the last read began. */
   isOutdated(): boolean
-  /** Whether the session had got a higher token before the present caller called. */
-  isOvertaken(token: number): boolean
+  /** Called when a read shows that the key with this token is blocked. */
+  onBlocked(token: number, blockers: Blockers): void
   /** Called when the attempt has lost its place, and before it joins again. */
   onWithdrawn(): void
 }
@@ -23,15 +27,17 @@ export interface PlaceReads {
 interface Place {
   readonly waiting: WaitContext
   readonly outcome: Promise<unknown>
+  /** The token of its key. 0 until that is known to be blocked. */
+  token: number
 }
 
 interface Caller {
   /** Position among all calls of the group, from 1. */
   readonly number: number
-  /** The queue's `highestToken` at the time of the call. */
-  readonly tokenFloor: number
+  /** The lowest token of a place into which it may move. */
+  tokenFloor: number
   readonly waiting: WaitContext
-  resolve(outcome: Promise<unknown>): void
+  resolve: (outcome: Promise<unknown>) => void
 }
 
 /** Both lists are oldest first. Each caller waits for the place with the same index. */
@@ -41,47 +47,27 @@ interface Group {
   readonly places: Place[]
 }
 
-/** The waiting callers of one session and one lock. */
-interface Queue {
-  /** The highest token that the session has got while any of them waited. */
-  highestToken: number
-  readonly groups: Map<string, Group>
-}
-
-const queuesBySession = new WeakMap<SessionLease, Map<string, Queue>>()
+const groupsBySession = new WeakMap<SessionLease, Map<string, Group>>()
 
 /**
- * Keeps later callers out of the places that a grant has overtaken, as a permit with a higher limit
- * does. They would get a lower token than a holder before their call.
- */
-export function recordGrant(session: SessionLease, label: string, token: number): void {
-  const queue = queuesBySession.get(session)?.get(label)
-  if (queue !== undefined) queue.highestToken = Math.max(queue.highestToken, token)
-}
-
-/**
- * Adds a caller and a place. If the caller's wait ends, later callers move up by one place, and the
- * newest place is given up. The outcome of each attempt goes to exactly one caller.
+ * Adds a caller and a place. If the caller's wait ends, later callers move up by one place as far as
+ * they may, and the place that remains is given up. The outcome of each attempt goes to exactly one caller.
  *
- * @param label identifies the lock.
- * @param groupId equal for callers whose attempts are interchangeable.
+ * @param groupId equal for callers of one lock whose attempts are interchangeable.
  * @param attempt acquires the lock, or leaves the queue and rejects when its wait ends.
  */
 export function waitInSharedPlace<Held>(
   session: SessionLease,
-  label: string,
+  policy: GrantPolicy,
   groupId: string,
   callerWait: WaitContext,
   attempt: (waiting: WaitContext, reads?: PlaceReads) => Promise<Held>,
 ): Promise<Held> {
   if (callerWait.hasEnded) return attempt(callerWait)
   const waiting = new WaitContext(session, {}, 'A place in a queue')
-  const queues = queuesBySession.get(session) ?? new Map<string, Queue>()
-  const queue = queues.get(label) ?? { highestToken: 0, groups: new Map<string, Group>() }
-  queuesBySession.set(session, queues.set(label, queue))
-  const { groups, highestToken: tokenFloor } = queue
+  const groups = groupsBySession.get(session) ?? new Map<string, Group>()
   const group = groups.get(groupId) ?? { callCount: 0, callers: [], places: [] }
-  groups.set(groupId, group)
+  groupsBySession.set(session, groups.set(groupId, group))
   const { callers, places } = group
   const number = ++group.callCount
   let callsBeforeRead = number
@@ -90,15 +76,17 @@ export function waitInSharedPlace<Held>(
       callsBeforeRead = group.callCount
     },
     isOutdated: () => (callers[places.indexOf(place)]?.number ?? 0) > callsBeforeRead,
-    isOvertaken: (token) => token < (callers[places.indexOf(place)]?.tokenFloor ?? 0),
+    onBlocked: (token, { oldestUnpassed = Number.POSITIVE_INFINITY }) => {
+      place.token = token
+      caller.tokenFloor = Math.min(caller.tokenFloor, oldestUnpassed)
+    },
     onWithdrawn: () => callers[places.indexOf(place)]?.waiting.timeOutIfOverdue(),
   }
-  const place: Place = { waiting, outcome: attempt(waiting, reads) }
+  const place: Place = { waiting, outcome: attempt(waiting, reads), token: 0 }
   const assign = (callerIndex: number, placeIndex: number) => {
     const assigned = places.splice(placeIndex, 1)[0]!
     callers.splice(callerIndex, 1)[0]!.resolve(assigned.outcome)
     if (callers.length === 0) groups.delete(groupId)
-    if (groups.size === 0) queues.delete(label)
     assigned.waiting.close()
     return assigned
   }
@@ -107,19 +95,28 @@ export function waitInSharedPlace<Held>(
     if (index >= 0) assign(index, index)
   }
   place.outcome.then(onSettled, onSettled)
+  const caller: Caller = {
+    number,
+    tokenFloor: policy.allowsPassing ? Number.POSITIVE_INFINITY : 0,
+    waiting: callerWait,
+    resolve: () => {},
+  }
   return new Promise<Held>((resolve) => {
-    const caller: Caller = {
-      number,
-      tokenFloor,
-      resolve: resolve as Caller['resolve'],
-      waiting: callerWait,
-    }
+    caller.resolve = resolve as Caller['resolve']
     callers.push(caller)
     places.push(place)
     callerWait.setObstacle(() => places[callers.indexOf(caller)]?.waiting.obstacle)
     callerWait.onEnd((error) => {
       const index = callers.indexOf(caller)
-      if (index >= 0) assign(index, -1).waiting.end(error)
+      if (index >= 0) assign(index, findSparePlace(group, index)).waiting.end(error)
     })
   })
+}
+
+/** Returns the index of the place that is left over if the caller at this index leaves. */
+function findSparePlace({ callers, places }: Group, index: number): number {
+  let spare = index
+  while (spare + 1 < callers.length && callers[spare + 1]!.tokenFloor <= places[spare]!.token)
+    spare++
+  return spare
 }

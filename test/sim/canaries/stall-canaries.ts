@@ -121,8 +121,8 @@ export const STALL_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/locks/lock-protocol.js',
-        find: 'const isCertain = waitingKey?.end() ?? true;',
-        replace: 'const isCertain = waitingKey?.end() || true;',
+        find: 'if (waitingKey?.end() ?? true)',
+        replace: 'if (waitingKey?.end() || true)',
       },
     ],
     ...SEARCH,
