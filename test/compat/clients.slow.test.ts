@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterAll, expect } from '@jest/globals'
 import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
 import { JwtFiles } from '../support/auth/jwt-files.js'
+import { sampleCases } from '../support/depth.js'
 import { etcdServer, OUR_COMMAND, ProcessCluster } from '../support/processes/process-cluster.js'
 import { testWithTools } from '../support/skip.js'
 import { findEtcd, findTool } from '../support/tools/find-tool.js'
@@ -64,7 +65,7 @@ for (const program of clientPrograms) {
           await stop()
         }
         if (program.canLogIn)
-          for (const tokens of ['simple', files.createOption('ES256')])
+          for (const tokens of sampleCases(['simple', files.createOption('ES256')], 1))
             await compareAsUser(command, language, tokens)
       } finally {
         await rm(directory, { recursive: true, force: true })

@@ -7,6 +7,7 @@ import { initCluster } from '../support/cluster-folder.js'
 import { STAND_IN_TOOLS, type StandInCluster } from '../support/deploy/stand-in-cluster.js'
 import { createKubernetes } from '../support/deploy/stand-in-kubernetes.js'
 import { createMachines } from '../support/deploy/stand-in-machines.js'
+import { sampleCases } from '../support/depth.js'
 import { describeWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
 import { findTool } from '../support/tools/find-tool.js'
@@ -32,7 +33,7 @@ function changeSettings(cluster: StandInCluster, members: readonly string[]): vo
 const countStarts = ({ hosts }: StandInCluster) => hosts.map(({ starts }) => starts)
 
 describeWithTools({ ...STAND_IN_TOOLS, kubectl }, 'deploy.sh', () => {
-  test.each(['systemd', 'compose', 'kubernetes'])(
+  test.each(sampleCases(['systemd', 'compose', 'kubernetes'], 1))(
     'under %s stops for a member that only runs, and goes on after its advice',
     async (platform) => {
       const cluster = await start(platform)

@@ -11,7 +11,7 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
-import { byDepth } from '../support/depth.js'
+import { byDepth, sampleCases } from '../support/depth.js'
 import { findNode } from '../support/node-versions.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
@@ -232,12 +232,13 @@ describeWithTools(REGISTRY, 'installing', () => {
       }
     })
 
-    for (const [name, node] of NODES) {
+    for (const [name, node] of NODES)
       testWithTools({ [name]: node }, `runs a cluster on disk with ${name}`, async () => {
         await writeFiles(at, { 'disk.mjs': LOCKS_ON_DISK })
         expect(await run(at, node!, 'disk.mjs', name)).toBe('locked\n')
       })
 
+    for (const [name, node] of sampleCases(NODES, 1)) {
       testWithTools({ [name]: node }, `works in ts-jest with ${name}`, () => {
         // NestJS 10 sets `commonjs`, and NestJS 11 `nodenext`.
         const module =

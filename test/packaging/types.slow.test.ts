@@ -10,6 +10,7 @@ import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/co
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
+import { sampleCases } from '../support/depth.js'
 import { Packed, ROOT, runNode } from '../support/packed.js'
 import { USES_TYPES } from './programs.js'
 
@@ -52,11 +53,8 @@ describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
 })
 
 describe('the type declarations', () => {
-  test.each([
-    ['node16', 'Node16'],
-    ['nodenext', 'NodeNext'],
-    ['bundler', 'ESNext'],
-  ])(
+  const modules = { node16: 'Node16', nodenext: 'NodeNext', bundler: 'ESNext' }
+  test.each(sampleCases(Object.entries(modules), 1))(
     'compile in a strict program with moduleResolution %s',
     async (moduleResolution, module) => {
       const program = { source: USES_TYPES, packages: ['@opentelemetry/api', 'undici'] }

@@ -5,6 +5,7 @@ import { type Client, connect, type Logger } from '../../client/index.js'
 import { RestoredGroups } from '../../recipes/cron/store/restored-groups.js'
 import { Cron, type CronJob, type CronOptions } from '../../recipes/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
+import { sampleCases } from '../support/depth.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
 
@@ -144,7 +145,7 @@ describeReleased('cron of the released version', () => {
     for (const list of ticks.values()) expect(list).toEqual(list.map((_, i) => list[0]! + 250 * i))
   })
 
-  test.each(Object.values(RELEASES))(
+  test.each(sampleCases(Object.values(RELEASES), 2))(
     'a node of %s runs no tick from before a restore',
     async (commit) => {
       const released = await buildRelease(commit)

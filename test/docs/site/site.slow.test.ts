@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { cleanups } from '../../support/cleanups.js'
 import { CHROMIUM, launchBrowser, openTab } from '../../support/dashboard/browser.js'
+import { sampleCases } from '../../support/depth.js'
 import { ENTRY_POINTS, exportsOf } from '../../support/docs/entry-points.js'
 import { pagesIn } from '../../support/docs/pages.js'
 import { endWithParent } from '../../support/processes/end-with-parent.js'
@@ -191,9 +192,10 @@ describeWithTools(GENERATOR, 'the site', () => {
       expect(page.url()).toBe(url + path)
     })
 
-    const diagrams = [...MANUAL]
+    const withDiagrams = [...MANUAL]
       .map(([path, markdown]) => ({ path, count: markdown.split(/^ *```mermaid/m).length - 1 }))
       .filter(({ count }) => count > 0)
+    const diagrams = sampleCases(withDiagrams, 2)
 
     test.each(diagrams)('draws the diagrams of $path, light and dark', async ({ path, count }) => {
       const page = await open(path, PHONE)

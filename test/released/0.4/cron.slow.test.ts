@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { Coordinator, Cron, JobHandler, JobOptions } from '../../../recipes/index.js'
+import { sampleCases } from '../../support/depth.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
 import { getServer, listBothWays, startService } from '../versions.js'
@@ -58,7 +59,8 @@ describeReleased('the jobs of a service', () => {
       expect(await read(await declare(second))).toMatchObject(written)
     })
 
-    test.each([false, true])('run each tick once during a deploy, shared: %s', async (shared) => {
+    const cases = sampleCases([false, true], 1)
+    test.each(cases)('run each tick once during a deploy, shared: %s', async (shared) => {
       const ticks = new Map<string, number[]>(['a', 'b', 'c', 'd'].map((name) => [name, []]))
       const options = { shared, catchUp: 'all', overlap: 'bufferAll' } as const
       const declare = async (app: Coordinator) => {

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { Queue, QueueOptions } from '../../../recipes/index.js'
+import { sampleCases } from '../../support/depth.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
 import { BOTH_WAYS, getServer, startService, type Version } from '../versions.js'
@@ -24,7 +25,8 @@ async function take(queue: Queue<string>, count: number): Promise<string[]> {
 }
 
 describeReleased('a queue', () => {
-  describe.each(BOTH_WAYS)('of %s, with a member and a service of %s', (from, to) => {
+  const pairs = sampleCases(BOTH_WAYS, 2)
+  describe.each(pairs)('of %s, with a member and a service of %s', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
       cluster = await ProcessCluster.start(1, {

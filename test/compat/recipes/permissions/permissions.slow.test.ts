@@ -8,6 +8,7 @@ import type { Client } from '../../../../client/index.js'
 import { Barrier, Coordinator, Mutex, stm } from '../../../../recipes/index.js'
 import { subject } from '../../../support/client/subject.js'
 import { addUser, enableAuth, ROOT, removeAuth } from '../../../support/client/users.js'
+import { sampleCases } from '../../../support/depth.js'
 import { expectFailure } from '../../../support/outcome.js'
 import { DATA_SCENARIOS } from './data-scenarios.js'
 import { type Grant, readDocumentedUses, resolveKeys } from './documented.js'
@@ -72,7 +73,7 @@ subject(
           if (!WITH_OPTIONAL_KEYS.has(title)) expect(problems).toEqual([])
         })
 
-        for (const missing of grants)
+        for (const missing of sampleCases(grants, 1))
           test(`fails without ${missing.access} on ${missing.pattern}`, async () => {
             const rest = grants.filter((grant) => grant !== missing)
             const error = await expectFailure(run(title, rest))
