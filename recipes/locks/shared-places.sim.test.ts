@@ -176,3 +176,26 @@ describe.each(Object.entries(PASSINGS))('after %s has passed a place', (_, passi
     expect((await sim.keys()).filter((key) => !key.startsWith('x/limit'))).toEqual([])
   })
 })
+
+test.each(['acquire', 'tryAcquire'] as const)(
+  'a caller gets a higher token than a permit from %s that came before its call',
+  async (method) => {
+    const withLimit = (limit: number) => new Semaphore(clients[0]!, 'x', { limit })
+    const held = await sim.settle(new Semaphore(clients[1]!, 'x', { limit: 1 }).acquire())
+    const first = new AbortController()
+    withLimit(1)
+      .acquire({ signal: first.signal })
+      .catch(() => {})
+    await sim.run(500)
+    const overtaking = (await sim.settle(withLimit(3)[method]()))!
+    await sim.settle(overtaking.release())
+    const later = withLimit(1).acquire()
+    await sim.run(500)
+    first.abort()
+    await sim.settle(held.release())
+    const permit = await sim.settle(later)
+    expect(permit.fencingToken).toBeGreaterThan(overtaking.fencingToken)
+    await sim.settle(permit.release())
+    expect((await sim.keys()).filter((key) => !key.startsWith('x/limit'))).toEqual([])
+  },
+)
