@@ -131,11 +131,12 @@ test.each([
   await sim.settle(limiter.take())
   const [client, member] = [a!.name, sim.members.machines[0]!.name]
   if (lost === 'request') sim.members.network.cut(client, member)
-  else sim.members.network.cut(member, client)
+  else a!.link.dropsMessages = true
   const taking = limiter.take({ timeoutMs: 60_000 })
   await sim.run(500)
   expect(await sim.settle(other.available())).toBe(leftMeanwhile)
   sim.members.network.breakConnections(client)
+  a!.link.dropsMessages = false
   sim.heal()
   expect(await sim.settle(taking)).toMatchObject({ granted: true, remaining: 998 })
   expect(await sim.settle(other.available())).toBe(998)

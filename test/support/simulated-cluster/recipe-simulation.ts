@@ -37,8 +37,11 @@ export interface Worker {
   readonly calls: Map<string, number>
   /** Number of events that the worker's watches have received. */
   readonly events: { count: number }
-  /** Delay of all responses, and whether unary calls lose `TxnRequest.rebase`, as with etcd. */
-  readonly link: { distanceMs: number; dropsRebase: boolean }
+  /**
+   * Delay of all responses, whether unary calls lose `TxnRequest.rebase`, as with etcd, and whether
+   * streams lose the messages that they receive.
+   */
+  readonly link: { distanceMs: number; dropsRebase: boolean; dropsMessages: boolean }
   /**
    * Applies a fault to the next call to this method. Resolves once the call has been made, with a
    * function that continues the request.
@@ -178,6 +181,7 @@ class FaultyTransport implements Transport {
   readonly events = { count: 0 }
   distanceMs = 0
   dropsRebase = false
+  dropsMessages = false
   readonly openRenewer: Transport['openRenewer']
   readonly #inner: Transport
   readonly #clock: WorkerClock
@@ -225,6 +229,7 @@ class FaultyTransport implements Transport {
           receive({
             ...receiver,
             message: (message) => {
+              if (this.dropsMessages) return
               if (isWatch) this.events.count += (message as WatchResponse).events.length
               this.#deliver(() => receiver.message(message))
             },
