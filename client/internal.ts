@@ -59,7 +59,13 @@ export { isError, messageOf, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { leavable } from './watch/iteration.js'
 export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from './wire/backlog.js'
-export { type BacklogTerms, CompareTarget, type UserUsage } from './wire/generated/rpc.js'
+export {
+  type BacklogTerms,
+  CompareTarget,
+  SortOrder,
+  SortTarget,
+  type UserUsage,
+} from './wire/generated/rpc.js'
 export { Auth, History, Maintenance } from './wire/methods.js'
 export {
   ADDITION_MAX,

@@ -8,7 +8,6 @@ import { compare, type Op, type TxnResult } from '../../client/index.js'
 import { MergedWrites } from '../core/merging/merged-writes.js'
 import type { SessionLease } from '../core/session/session-lease.js'
 import type { GrantPolicy } from './grant-policy.js'
-import { RecentJoins } from './recent-joins.js'
 
 const joins = new MergedWrites()
 
@@ -26,28 +25,7 @@ export function commitJoin(
   put: Op,
   commitAlone: () => Promise<JoinResult>,
 ): Promise<JoinResult> {
-  if (prefix === undefined) return commitAlone()
-  const joined = session.shouldMergeWrites
-    ? merge(session, prefix, put, commitAlone)
-    : commitAlone()
-  const recent = RecentJoins.of(session.client)
-  joined.then(
-    (result) => recent.record(prefix, foundEmptyQueue(result)),
-    () => {},
-  )
-  return joined
-}
-
-function foundEmptyQueue({ succeeded, responses }: JoinResult): boolean {
-  return succeeded && responses.every((one) => one.type !== 'get' || one.kvs.length === 0)
-}
-
-function merge(
-  session: SessionLease,
-  prefix: string,
-  put: Op,
-  commitAlone: () => Promise<JoinResult>,
-): Promise<JoinResult> {
+  if (prefix === undefined || !session.shouldMergeWrites) return commitAlone()
   const condition = compare({ prefix }).missing()
   const merged = joins.tryCommit(session.client, { prefix, condition, write: put })
   if (merged === undefined) return commitAlone()

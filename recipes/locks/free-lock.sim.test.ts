@@ -1,13 +1,15 @@
 /** The short path to a free mutex: what it costs if the lock is busy, and how its waits end. */
 
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
-import type { TxnRequest } from '../../client/wire/generated/rpc.js'
+import { encodeBytes } from '../../client/wire/codec.js'
+import { TxnRequest } from '../../client/wire/generated/rpc.js'
 import {
   type Contestant,
   MutexSimulation,
 } from '../../test/support/simulated-cluster/mutex-simulation.js'
 import { MultiLock, Mutex, Session, SessionSource } from '../index.js'
+import { LockAttempt } from './lock-protocol.js'
 
 let sim: MutexSimulation
 let a: Contestant
@@ -15,19 +17,18 @@ let b: Contestant
 
 beforeEach(async () => {
   sim = await MutexSimulation.start()
-  sim.usesShortPath = true
   ;[a, b] = (await sim.createContestants(2)) as [Contestant, Contestant]
 })
-afterEach(() => sim.stop())
+afterEach(() => {
+  jest.restoreAllMocks()
+  return sim.stop()
+})
 
-function isShort(request: object): boolean {
-  const { success, failure = [] } = request as TxnRequest
-  return success.length === 1 && success[0]!.requestPut !== undefined && failure.length === 0
-}
+const isJoin = (request: object) => (request as TxnRequest).success.some((one) => one.requestPut)
 
-/** Holds back the next request of the short path. Returns a function that sends it. */
+/** Holds back the next join. Returns a function that sends it. */
 const holdShortRequest = ({ worker }: Contestant) =>
-  sim.settle(worker.injectFault('Txn', 'held', isShort))
+  sim.settle(worker.injectFault('Txn', 'held', isJoin))
 
 /** Returns the number of transactions that a process sends for these calls. */
 async function countTxns({ worker }: Contestant, run: () => Promise<unknown>): Promise<number> {
@@ -38,14 +39,21 @@ async function countTxns({ worker }: Contestant, run: () => Promise<unknown>): P
 
 const use = ({ session }: Contestant, name: string) => new Mutex(session, name).using(() => {})
 
-test('a free lock takes two requests, of which the first is the short one', async () => {
-  let isReached = false
-  void a.worker.injectFault('Txn', 'held', isShort).then((send) => {
-    isReached = true
-    return send()
-  })
+test('a free lock takes two requests, and does without the usual path', async () => {
+  const run = jest.spyOn(LockAttempt.prototype, 'run')
   expect(await countTxns(a, () => use(a, 'm'))).toBe(2)
-  expect(isReached).toBe(true)
+  expect(run).not.toHaveBeenCalled()
+})
+
+test('both paths send the same join', async () => {
+  const joins: Uint8Array[] = []
+  void a.worker.injectFault('Txn', 'held', (request) => {
+    if (isJoin(request)) joins.push(encodeBytes(TxnRequest, request))
+    return false
+  })
+  for (const signal of [undefined, new AbortController().signal])
+    await sim.settle(a.mutex.using(() => {}, { signal }))
+  expect(joins).toEqual([joins[0], joins[0]])
 })
 
 test('a burst of calls still shares its transactions', async () => {
@@ -81,44 +89,43 @@ describe('a busy lock', () => {
   const tryBusy = async (waitMs = 2_000) =>
     expect(a.mutex.acquire({ waitMs })).rejects.toMatchObject({ code: 'busy' })
 
-  async function tryNewBusy(round: number) {
-    await new Mutex(b.session, `busy-${round}`).acquire()
-    const trying = new Mutex(a.session, `busy-${round}`).acquire({ waitMs: 2_000 })
-    await expect(trying).rejects.toMatchObject({ code: 'busy' })
-  }
-
-  /** Number of transactions with which a caller joins the queue and leaves it. */
-  const USUAL_COUNT = 2
-
-  test('costs a caller with a short waitMs no request more', async () => {
+  test('costs a caller with a short waitMs one request', async () => {
     expect(await countTxns(a, () => tryBusy(0))).toBe(1)
   })
 
-  test('costs one more request, and only the first time', async () => {
-    expect(await countTxns(a, tryBusy)).toBe(USUAL_COUNT + 1)
-    for (let i = 0; i < 10; i++) {
-      for (let n = 0; n < i; n++) await sim.settle(use(a, 'free'))
-      expect(await countTxns(a, tryBusy)).toBe(USUAL_COUNT)
-    }
+  describe.each([0, 100])('for a caller %i ms away whose last lock was free', (distanceMs) => {
+    beforeEach(async () => {
+      await sim.settle(use(a, 'free'))
+      a.worker.link.distanceMs = distanceMs
+    })
+
+    test('costs one request to join the queue, and one to leave it', async () => {
+      expect(await countTxns(a, tryBusy)).toBe(2)
+    })
+
+    test('goes to that caller before a later one', async () => {
+      const c = await sim.createContestant('c')
+      const served: string[] = []
+      const call = ({ mutex }: Contestant) => mutex.using(({ owner }) => served.push(owner))
+      const first = call(a)
+      await sim.run(50)
+      const second = call(c)
+      await sim.waitForQueueLength(b.mutex, 3)
+      await sim.settle(Promise.all([b.session.close(), first, second]))
+      expect(served).toEqual(['w0', 'c'])
+    })
   })
 
-  test.each([1, 3, 20])('after every %i free ones costs few more requests', async (freeCount) => {
-    const run = async () => {
-      for (let round = 0; round < 20; round++) {
-        for (let i = 0; i < freeCount; i++) await use(a, `order-${i}`)
-        await tryNewBusy(round)
-      }
-    }
-    expect(await countTxns(a, run)).toBeLessThanOrEqual(20 * (2 * freeCount + USUAL_COUNT) + 5)
-  })
-
-  test('keeps later free locks from the short path only for a while', async () => {
-    for (let round = 0; round < 8; round++) {
-      await sim.settle(tryNewBusy(round))
-      for (let i = 0; i < 32; i++) await sim.settle(use(a, 'free'))
-    }
-    void use(a, 'free').catch(() => {})
-    await holdShortRequest(a)
+  test('keeps the place of a caller if a later one of its process gives up', async () => {
+    const first = a.mutex.acquire()
+    const later = a.worker
+      .injectFault('Txn', 'held', isJoin)
+      .then((send) => Promise.all([tryBusy(), send()]))
+    await sim.waitForQueueLength(b.mutex, 2)
+    const [, place] = await sim.settle(b.mutex.participants())
+    await sim.settle(later)
+    await sim.settle(b.session.close())
+    expect((await sim.settle(first)).fencingToken).toBe(place!.fencingToken)
   })
 
   test.each([0, 300, 3_000])('fails after a waitMs of %i, with its holder', async (waitMs) => {
@@ -148,7 +155,7 @@ describe('a busy lock', () => {
       expect(sim.now - startMs).toBeGreaterThanOrEqual(waitMs)
       // A signal does not end the link's delay, which the read of the holder therefore takes in full.
       expect(sim.now - startMs).toBeLessThan(waitMs + Math.max(1_000, distanceMs) + 100)
-      if (2 * distanceMs >= waitMs) expect(error.code).toBe('unavailable')
+      if (distanceMs >= waitMs) expect(error.code).toBe('unavailable')
       else
         expect(error).toMatchObject({
           code: 'busy',
@@ -177,7 +184,8 @@ describe('while its request is on the way', () => {
     ['unavailable', 2_000],
   ])('a call can fail with %s, and leaves no key', async (code, waitMs) => {
     const controller = new AbortController()
-    const failing = a.mutex.acquire({ waitMs, signal: controller.signal }).catch((error) => error)
+    const signal = code === 'cancelled' ? controller.signal : undefined
+    const failing = a.mutex.acquire({ waitMs, signal }).catch((error) => error)
     const send = await holdShortRequest(a)
     if (code === 'cancelled') controller.abort()
     expect(await sim.settle(failing)).toMatchObject({ code })

@@ -18,6 +18,7 @@ import type { GrantPolicy, ResumableQueue } from './grant-policy.js'
 import { LeftKeys } from './left-keys.js'
 import { type AcquireRequest, type KeyOwnership, LockAttempt } from './lock-protocol.js'
 import { type LockSubject, observeAcquisition, observeHold } from './lock-telemetry.js'
+import type { SentJoin } from './sent-join.js'
 import { waitInSharedPlace } from './shared-places.js'
 
 /** Runs the steps of an acquisition: get a session, get the local lock, queue on the server. */
@@ -55,20 +56,22 @@ export class LockAcquirer {
     getFreeCondition: () => Compare,
     request: AcquireRequest,
     options: WaitLimitOptions,
+    sent?: SentJoin,
   ): Promise<KeyOwnership> {
     return acquireWithin(options, {
       label: this.#label,
-      acquire: (wait) => this.acquire(policy, request, wait),
+      acquire: (wait) => this.acquire(policy, request, wait, sent),
       tryAcquire: (wait) => this.tryAcquire(policy, [getFreeCondition()], request, wait),
       readHolder: (read) => policy.readHolder(read),
     })
   }
 
-  /** Waits until the key is granted. */
+  /** Waits until the key is granted. @param sent the join, if the caller has already sent it. */
   acquire(
     policy: GrantPolicy,
     request: AcquireRequest,
     options: WaitOptions,
+    sent?: SentJoin,
   ): Promise<KeyOwnership> {
     const { value, shareAs } = request
     const text = typeof value === 'string' ? value : [Buffer.from(value).toString('base64')]
@@ -76,10 +79,11 @@ export class LockAcquirer {
     return this.#runObserved(options, (localLock, callerWait, session) => {
       callerWait.setHolderReader((read) => policy.readHolder(read))
       return waitInSharedPlace(session, policy, groupId, callerWait, async (waiting, reads) => {
-        const shared = await localLock.acquire(waiting, shareAs)
+        const joining = sent?.take(localLock)
+        const shared = joining ? undefined : await localLock.acquire(waiting, shareAs)
         if (shared !== undefined) return shared as KeyOwnership
         const attempt = new LockAttempt(policy, localLock, waiting, this.#label, request)
-        return (await attempt.run(reads))!
+        return (await attempt.run(reads, joining))!
       })
     }).catch(rethrowNamingOwnHold)
   }

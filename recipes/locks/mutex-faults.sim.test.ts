@@ -12,8 +12,8 @@ beforeEach(async () => {
 afterEach(() => sim.stop())
 
 describe.each([
-  ['a mutex', false],
-  ['a mutex that is expected to be free', true],
+  ['a mutex on the usual path', false],
+  ['a mutex on the short path', true],
 ])('%s', (_, usesShortPath) => {
   beforeEach(() => {
     sim.usesShortPath = usesShortPath

@@ -15,6 +15,7 @@ import { LockAcquirer } from './lock-acquirer.js'
 import { LockHandle } from './lock-handle.js'
 import type { KeyOwnership } from './lock-protocol.js'
 import { LockQueue } from './lock-queue.js'
+import type { SentJoin } from './sent-join.js'
 import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 
 /** Options for a {@link Mutex}. */
@@ -118,12 +119,12 @@ export class Mutex {
    */
   async acquire(options: WaitLimitOptions = {}): Promise<Lock> {
     const { name, owner } = this
-    const join = (wait: WaitLimitOptions) => this.#join(wait)
+    const join = (sent?: SentJoin) => this.#join(options, sent)
     const isAlone = await isLoneCall(this.#sessionRunner.client)
     const session = this.#shareAs === undefined && this.#sessionRunner.findLiveSession()
     const acquired = session
       ? acquireExpectingFree({ name, label: this.#label, owner, session, options, isAlone, join })
-      : join(options)
+      : join()
     return new Lock(await acquired, owner)
   }
 
@@ -176,10 +177,10 @@ export class Mutex {
     )
   }
 
-  #join(options: WaitLimitOptions): Promise<KeyOwnership> {
+  #join(options: WaitLimitOptions, sent: SentJoin | undefined): Promise<KeyOwnership> {
     const queue = this.#queue
     const isFree = () => queue.emptyCondition
-    return this.#acquirer.acquireWithin(queue, isFree, this.#createRequest(), options)
+    return this.#acquirer.acquireWithin(queue, isFree, this.#createRequest(), options, sent)
   }
 
   #createRequest() {

@@ -45,8 +45,10 @@ export const CLIENT_CANARIES: readonly Canary[] = [
   },
   {
     name: 'free-lock-not-checked',
-    description: 'The short path to a mutex creates its key although the queue is not empty.',
-    patches: [{ file: 'recipes/locks/free-key.js', find: '[isEmpty]', replace: '[]' }],
+    description: 'The short path to a mutex grants its key although the queue is not empty.',
+    patches: [
+      { file: 'recipes/locks/free-lock.js', find: 'kvs.length === 0', replace: 'kvs.length >= 0' },
+    ],
     focus: { safetyMs: 10_000, faults: {}, weights: { mutex: 10, registers: 1 } },
     seedsMax: 10,
   },
