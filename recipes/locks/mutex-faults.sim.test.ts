@@ -1,8 +1,9 @@
 /** Mutexes when responses are lost, requests are delayed or rejected, and the leader changes. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import type { KeyValue } from '../../client/index.js'
 import { MutexSimulation } from '../../test/support/simulated-cluster/mutex-simulation.js'
-import { MultiLock, Mutex, Session } from '../index.js'
+import { MultiLock, Mutex, Semaphore, Session, SessionSource } from '../index.js'
 
 let sim: MutexSimulation
 
@@ -196,5 +197,36 @@ describe.each([
     } finally {
       await three.stop()
     }
+  })
+})
+
+describe.each([
+  ['a mutex', (base: Session | SessionSource) => new Mutex(base, 'm')],
+  ['a semaphore', (base: Session | SessionSource) => new Semaphore(base, 'm', { limit: 1 })],
+])('a waiter for %s', (_, create) => {
+  /** Removes the waiter's key, and releases the lock before the waiter's next renewal. */
+  async function waitAfter(remove: (client: Session['client'], kv: KeyValue) => Promise<unknown>) {
+    const [a, b] = await sim.createContestants(2)
+    const { client } = a!.worker
+    const held = await sim.settle<{ release(): Promise<void> }>(create(a!.session).acquire())
+    const source = new SessionSource(b!.worker.client)
+    const outcome = create(source)
+      .acquire()
+      .catch((error) => error)
+    await sim.run(100)
+    const { kvs } = await sim.settle(client.kv.getAll({ prefix: 'm/' }))
+    await sim.settle(remove(client, kvs.find(({ lease }) => lease === source.current!.id)!))
+    await sim.settle(held.release())
+    return sim.settle(outcome)
+  }
+
+  test('joins again with a new session if its lease is revoked', async () => {
+    const outcome = await waitAfter((client, { lease }) => client.lease.revoke(lease))
+    expect(outcome).toMatchObject({ held: true })
+  })
+
+  test('fails if only its key is deleted', async () => {
+    const outcome = await waitAfter((client, { key }) => client.kv.delete(key))
+    expect(outcome).toMatchObject({ code: 'lost', reason: 'deleted' })
   })
 })

@@ -2,13 +2,14 @@
 
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import { describeValue, invalidArgument } from '../../../client/internal.js'
-import { LostError } from '../errors.js'
+import { hasCode, LostError } from '../errors.js'
 import {
   runWithWaitContext,
   WaitContext,
   type WaitOptions,
   withClientTimeout,
 } from '../waiting/wait-context.js'
+import { RESPONSE_MS } from '../waiting/wait-limit.js'
 import { DEFAULT_GROUP, getLeaseGroup } from './lease-groups.js'
 import { pickReleaseOptions, type ReleaseOptions, rejectReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
@@ -99,6 +100,7 @@ export class SessionRunner {
             waiting,
           )
         } catch (error) {
+          if (error instanceof LostError && session.alive) await loseIfRevoked(session, waiting)
           waiting.throwIfEnded()
           if (!(error instanceof LostError) || session.alive || this.client.closed) throw error
         }
@@ -136,6 +138,15 @@ export class SessionRunner {
       waiting.throwIfEnded()
       throw error
     }
+  }
+}
+
+/** A waiter can find its key gone before a renewal has found that the lease is gone. */
+async function loseIfRevoked(session: Session, { signal }: WaitContext): Promise<void> {
+  try {
+    await session.client.lease.timeToLive(session.id, { signal, timeoutMs: RESPONSE_MS })
+  } catch (error) {
+    if (hasCode(error, 'lease-not-found')) session.lose('expired', error)
   }
 }
 
