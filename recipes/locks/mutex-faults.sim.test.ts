@@ -205,7 +205,10 @@ describe.each([
   ['a semaphore', (base: Session | SessionSource) => new Semaphore(base, 'm', { limit: 1 })],
 ])('a waiter for %s', (_, create) => {
   /** Removes the waiter's key, and releases the lock before the waiter's next renewal. */
-  async function waitAfter(remove: (client: Session['client'], kv: KeyValue) => Promise<unknown>) {
+  async function waitAfter(
+    remove: (client: Session['client'], kv: KeyValue) => Promise<unknown>,
+    outageMs = 0,
+  ) {
     const [a, b] = await sim.createContestants(2)
     const { client } = a!.worker
     const held = await sim.settle<{ release(): Promise<void> }>(create(a!.session).acquire())
@@ -216,14 +219,23 @@ describe.each([
     await sim.run(100)
     const { kvs } = await sim.settle(client.kv.getAll({ prefix: 'm/' }))
     await sim.settle(remove(client, kvs.find(({ lease }) => lease === source.current!.id)!))
+    const checking = b!.worker.injectFault('LeaseTimeToLive', 'held')
     await sim.settle(held.release())
+    const send = await sim.settle(checking)
+    if (outageMs > 0) sim.cut(b!.worker)
+    await send()
+    await sim.run(outageMs)
+    sim.heal()
     return sim.settle(outcome)
   }
 
-  test('joins again with a new session if its lease is revoked', async () => {
-    const outcome = await waitAfter((client, { lease }) => client.lease.revoke(lease))
-    expect(outcome).toMatchObject({ held: true })
-  })
+  test.each([0, 3_000, 20_000])(
+    'joins again after a revocation and an outage of %i ms',
+    async (outageMs) => {
+      const outcome = await waitAfter((client, { lease }) => client.lease.revoke(lease), outageMs)
+      expect(outcome).toMatchObject({ held: true })
+    },
+  )
 
   test('fails if only its key is deleted', async () => {
     const outcome = await waitAfter((client, { key }) => client.kv.delete(key))

@@ -3,13 +3,13 @@
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import { hasCode, LostError } from '../errors.js'
+import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import {
   runWithWaitContext,
   WaitContext,
   type WaitOptions,
   withClientTimeout,
 } from '../waiting/wait-context.js'
-import { RESPONSE_MS } from '../waiting/wait-limit.js'
 import { DEFAULT_GROUP, getLeaseGroup } from './lease-groups.js'
 import { pickReleaseOptions, type ReleaseOptions, rejectReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
@@ -143,8 +143,10 @@ export class SessionRunner {
 
 /** A waiter can find its key gone before a renewal has found that the lease is gone. */
 async function loseIfRevoked(session: Session, { signal }: WaitContext): Promise<void> {
+  const { client } = session
+  const read = () => client.lease.timeToLive(session.id, { signal })
   try {
-    await session.client.lease.timeToLive(session.id, { signal, timeoutMs: RESPONSE_MS })
+    await retryUntilSettled(client, () => signal.aborted || !session.alive, read, signal)
   } catch (error) {
     if (hasCode(error, 'lease-not-found')) session.lose('expired', error)
   }
