@@ -244,6 +244,33 @@ describe('a worker that survives the loss of its session spends no attempt', () 
   })
 })
 
+test.each([1, 2])(
+  'of %i attempts, one that throws in an outage beside a running handler counts',
+  async (attemptsMax) => {
+    const failures: (() => void)[] = []
+    const attempts: number[] = []
+    const handle: ItemHandler<string> = async ({ value, attempt }) => {
+      if (value === 'long') return hang()
+      if (attempts.push(attempt) === attemptsMax) await new Promise<void>((go) => failures.push(go))
+      throw new Error(`attempt ${attempt} failed`)
+    }
+    sim.createUser('a', { attemptsMax }).queue.consume(handle, { concurrency: 2, prefetch: 0 })
+    for (const value of ['long', 'x']) await sim.enqueue(observer, value)
+    await sim.until('the last attempt has started', () => failures.length > 0)
+    sim.createUser('b', { attemptsMax }).queue.consume(handle)
+    await sim.run(1_000)
+    await sim.members.kill(sim.members.machines[0]!)
+    failures[0]!()
+    await sim.run(15_000)
+    await sim.members.boot(sim.members.machines[0]!)
+    await sim.run(30_000)
+    expect(attempts).toHaveLength(attemptsMax)
+    expect(await sim.settle(observer.queue.dead.list())).toMatchObject([
+      { value: 'x', error: expect.stringContaining(`attempt ${attemptsMax} failed`) },
+    ])
+  },
+)
+
 describe('a value that a consumer cannot decode', () => {
   const decode = (): string => {
     throw new Error('unknown version')

@@ -9,6 +9,7 @@
 import type { Keyspace, Op } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import type { LostError } from '../../core/errors.js'
+import { formatFailure } from '../../core/failure-record.js'
 import { BackOff } from '../../core/retry/back-off.js'
 import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import { delayRevocation, waitForMoves } from '../../core/session/abandoned-leases.js'
@@ -17,7 +18,7 @@ import { createOrphanOps } from '../dispatcher/orphans.js'
 import { endCancelledItem, type KeepingQueue } from '../lookup/cancelled-items.js'
 import { createRewriteOps } from '../lookup/changes.js'
 import { createKeyReader, locateItems } from '../lookup/locate.js'
-import { type PlannedAttempt, toUncountedRecord } from '../store/attempts.js'
+import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../store/attempts.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import { createReturnOps } from '../store/moves.js'
 import type { ItemRecord } from '../store/records.js'
@@ -166,10 +167,7 @@ export class HeldClaims {
       const item = parseItem(keys, kv ?? undefined)
       if (item?.createRevision !== claim.token) return
       const getDelayMs = (record: ItemRecord) => this.#rule.getDelayMs(record)
-      const record =
-        refund && hasCounted(item.record, claim.attempt)
-          ? { ...toUncountedRecord({ ...claim.attempt, record: item.record }), ...refund }
-          : item.record
+      const record = toStoppedRecord(claim, item.record, refund)
       const ops = createOrphanOps(client, keys, { ...item, record }, getDelayMs)
       if (!(await this.#commit(item, ops))) await write()
     }
@@ -245,6 +243,18 @@ export class HeldClaims {
     this.#writes.add(write)
     void write.then(() => this.#writes.delete(write))
   }
+}
+
+/** Returns the record of a lost item whose handler has stopped. An unchanged one shows a crash. */
+function toStoppedRecord(
+  { attempt, failure }: ItemClaim,
+  record: ItemRecord,
+  refund: Partial<ItemRecord> | undefined,
+): ItemRecord {
+  if (!hasCounted(record, attempt)) return record
+  if (refund) return { ...toUncountedRecord({ ...attempt, record }), ...refund }
+  if (failure === undefined || attempt.preparation === 'end') return record
+  return { ...toReturnedRecord(record), error: formatFailure(failure) }
 }
 
 /** Whether the record still counts this attempt. */

@@ -95,6 +95,8 @@ export class ItemClaim {
   isInterrupted = false
   /** Set by `nack`, with its reason. */
   nacked: { readonly error: unknown } | undefined
+  /** Why the attempt has failed, once that is to be stored. */
+  failure: Failure | undefined
   /** Set once a consumer calls its handler for the item. */
   callback: Callback | undefined
   /** Delays the write that settles the item, until an aborted handler has stopped. */
@@ -420,7 +422,9 @@ export class ItemClaim {
       writeFailure(this.#client, this.membership.keys, failure, (txn, stored) =>
         this.#sendSettling(txn, (lease) => write(stored, lease)),
       )
-    return this.#settle('failed', () => this.#retry(send))
+    const settling = this.#settle('failed', () => this.#retry(send))
+    this.failure = failure
+    return settling
   }
 
   #retry(send: () => Promise<boolean>): Promise<GuardedOutcome> {
