@@ -1,6 +1,7 @@
 /** Double barriers: entering, leaving, and failures of participants. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import type { TxnRequest } from '../../client/wire/generated/rpc.js'
 import {
   RecipeSimulation,
   type Worker,
@@ -318,3 +319,16 @@ test.each([
     expect.objectContaining({ code: 'invalid-argument' }),
   )
 })
+
+test.each([1, 2])(
+  'leave fails if the session of the last of %i is lost while it deletes its key',
+  async (count) => {
+    const participants = await createParticipants(count)
+    await enterAll(participants)
+    const { worker, session, barrier } = participants.at(-1)!
+    const isDeletion = (request: object) => !!(request as TxnRequest).success[0]?.requestDeleteRange
+    void worker.injectFault('Txn', 'arrivesLate', isDeletion).then(() => session.orphan())
+    const leaving = track(barrier.leave())
+    expect(await sim.failure(leaving.done)).toBeInstanceOf(LostError)
+  },
+)

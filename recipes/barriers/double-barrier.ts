@@ -213,8 +213,9 @@ export class DoubleBarrier {
           continue
         }
         if (isInside) {
-          await deleteKey(session, key, token)
+          const deletion = await deleteKey(session, key, token)
           isInside = false
+          if (deletion === undefined) session.check()
         }
         if (oldest.keyString === key)
           return await this.#barrierKeys.deleteUnusedRoundKey(session.client)
