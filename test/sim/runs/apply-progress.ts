@@ -15,15 +15,15 @@ export interface LogPosition {
 /** Keeps the recent progress of each member. Its answers refer to the last observation. */
 export class ApplyProgress {
   /** The highest commit index at each observation, back to the last that is {@link LAG_MS} old. */
-  readonly #commits: { atMs: number; index: number }[] = []
+  readonly #commits: { atMs: number; index: number; lastIndex: number }[] = []
   #members = new Map<string, { applied: number; progressMs: number }>()
   #nowMs = 0
 
-  /** Records the positions of all running members. */
-  observe(nowMs: number, positions: readonly LogPosition[]): void {
+  /** Records the positions of all running members, and the last index of the leader's log. */
+  observe(nowMs: number, positions: readonly LogPosition[], lastIndex: number): void {
     this.#nowMs = nowMs
     const index = Math.max(this.commitIndex, ...positions.map(({ commit }) => commit))
-    this.#commits.push({ atMs: nowMs, index })
+    this.#commits.push({ atMs: nowMs, index, lastIndex })
     while ((this.#commits[1]?.atMs ?? nowMs) <= nowMs - LAG_MS) this.#commits.shift()
     this.#members = new Map(
       positions.map(({ name, applied }) => {
@@ -37,6 +37,11 @@ export class ApplyProgress {
   /** The highest commit index of any member. */
   get commitIndex(): number {
     return this.#commits.at(-1)?.index ?? 0
+  }
+
+  /** Whether an entry has waited for its commit for {@link LAG_MS}. */
+  get isCommitLate(): boolean {
+    return this.commitIndex < (this.#commits[0]?.lastIndex ?? 0)
   }
 
   /** Whether a member is behind, but not stuck. */

@@ -108,7 +108,8 @@ export class LivenessCheck {
     const slow: ManagedMachine[] = []
     for (const managed of this.#voters())
       await this.#read(managed, readsEndMs).catch((error: unknown) => {
-        if (!(error instanceof LivenessError && this.#isSlow(managed))) throw error
+        const isSlow = this.#isSlow(managed) || this.#isLoginSlow
+        if (!(error instanceof LivenessError && isSlow)) throw error
         slow.push(managed)
       })
     this.#workloads.stop()
@@ -203,6 +204,11 @@ export class LivenessCheck {
   /** Whether reduced limits keep a member behind. */
   #isSlow({ name }: ManagedMachine): boolean {
     return this.#hasReducedLimits && this.#progress.isSlow(name)
+  }
+
+  /** Whether reduced limits delay the login before a read, which is a write to the log. */
+  get #isLoginSlow(): boolean {
+    return this.#plan.auth !== undefined && this.#hasReducedLimits && this.#progress.isCommitLate
   }
 
   /** Retries a write until it is acknowledged. @returns its revision. */
@@ -352,8 +358,9 @@ export class LivenessCheck {
     const positions = this.#core.flatMap(({ name, machine: { member } }) =>
       member ? [{ name, commit: member.raft.commit, applied: member.raft.applied }] : [],
     )
-    this.#progress.observe(simulation.clock.now(), positions)
     const leader = this.#core.find(({ machine }) => machine.member?.isLeader)
+    const lastIndex = leader?.machine.member?.raft.lastIndex ?? 0
+    this.#progress.observe(simulation.clock.now(), positions, lastIndex)
     if (leader !== undefined && this.#isSlow(leader)) this.#slowLeaderMs = simulation.clock.now()
   }
 
