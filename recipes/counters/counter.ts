@@ -6,11 +6,13 @@ import {
   describeValue,
   invalidArgument,
   recognizeCopies,
+  sleep,
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { PendingWork } from '../core/pending/pending-work.js'
+import { hasLongerTimeout, mayResend, RESEND_DELAY_MS } from '../core/waiting/longer-timeout.js'
 import { type PendingRequest, RequestQueue } from '../core/waiting/request-queue.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
@@ -47,8 +49,12 @@ interface Change {
   readonly amount?: number
 }
 
+interface ChangeRequest extends Change {
+  readonly hasLongerTimeout: boolean
+}
+
 /** A call that waits for its change, and is granted the value before it. */
-type PendingChange = PendingRequest<Change, number>
+type PendingChange = PendingRequest<ChangeRequest, number>
 
 /**
  * A distributed counter.
@@ -69,7 +75,7 @@ export class Counter {
   readonly name: string
   readonly #label: string
   readonly #atomicValue: AtomicValue
-  readonly #pendingChanges: RequestQueue<Change, number>
+  readonly #pendingChanges: RequestQueue<ChangeRequest, number>
   readonly #pending: PendingWork
 
   /**
@@ -146,7 +152,9 @@ export class Counter {
 
   /** Returns the value before the change. */
   #change(change: Change, options: WaitOptions): Promise<number> {
-    const before = this.#pendingChanges.enqueue(change, withClientTimeout(this.client, options))
+    const wait = withClientTimeout(this.client, options)
+    const request = { hasLongerTimeout: hasLongerTimeout(this.client, wait), ...change }
+    const before = this.#pendingChanges.enqueue(request, wait)
     void Counter.#batches.add(this.client, this.name, this)
     return this.#pending.track(before)
   }
@@ -190,7 +198,11 @@ export class Counter {
         if (typeof result === 'number') batch![i]!.grant(result + shift)
         else batch![i]!.reject(result)
     } catch (error) {
-      for (const pending of requested) pending.reject(error)
+      for (const pending of requested)
+        if (!(pending.request.hasLongerTimeout && mayResend(error))) pending.reject(error)
+      if (!listWaiting().some((pending) => requested.has(pending))) return
+      await sleep(this.client.clock, RESEND_DELAY_MS)
+      for (const counter of counters) void Counter.#batches.add(this.client, this.name, counter)
     }
   }
 
