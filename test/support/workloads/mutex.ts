@@ -60,7 +60,9 @@ class Mutexes implements Workload {
     const { recorder, stopping: signal } = this.#worker
     const mutex = new Mutex(session, name)
     const asked = recorder.nextMoment()
-    const options = { signal, timeoutMs: this.#random.between(100, WAIT_MS_MAX) }
+    const timeoutMs = this.#random.between(100, WAIT_MS_MAX)
+    // Only a call without a signal takes the short path to a free lock.
+    const options = timeoutMs % 2 === 0 ? { timeoutMs } : { signal, timeoutMs }
     const lock = this.#random.chance(0.2)
       ? await mutex.tryAcquire(options)
       : await mutex.acquire(options)
