@@ -11,4 +11,4 @@ images:
   - name: conclave
     # Replace this with the name under which you have pushed the image.
     newName: registry.example.com/conclave
-    newTag: 0.5.0
+    newTag: 0.6.0
