@@ -6,14 +6,14 @@ import { silentLog } from '../../client/host/log.js'
 import { Coordinator } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { OUR_COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+import { buildRelease, describeReleased } from './released-build.js'
 import { storedKeys } from './stored-keys.js'
 
 /** Has the characters that keys escape. */
 const NAME = ['a/b,c@%', 7]
 
 async function open(version: string, { endpoints }: ProcessCluster, service = 'orders') {
-  const released = await (await buildRelease(RELEASES.third)).importRecipes()
+  const released = await (await buildRelease('0.2')).importRecipes()
   const Class = version === 'old' ? released.Coordinator : Coordinator
   const clientOptions = { log: silentLog, timeoutMs: 30_000 }
   const app = new Class({ service, instance: version, endpoints, clientOptions })
@@ -29,7 +29,7 @@ describeReleased('a released Coordinator and this one', () => {
   ])('on the %s server, with the %s Coordinator taking over', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
-      const server = from === 'old' ? (await buildRelease(RELEASES.third)).server : OUR_COMMAND
+      const server = from === 'old' ? (await buildRelease('0.2')).server : OUR_COMMAND
       cluster = await ProcessCluster.start(1, { server, flags: ['--storage=memory'] })
     })
     afterAll(() => cluster?.stop())
@@ -107,7 +107,7 @@ describeReleased('a released Coordinator and this one', () => {
   })
 
   test('the keys, jobs and items of the released one open whole', async () => {
-    const { server } = await buildRelease(RELEASES.third)
+    const { server } = await buildRelease('0.2')
     const cluster = await ProcessCluster.start(1, { server })
     cleanups.push(() => cluster.stop())
     const declare = (app: Coordinator) =>

@@ -7,7 +7,12 @@ import { Cron, type CronJob, type CronOptions } from '../../recipes/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { sampleCases } from '../support/depth.js'
 import { waitFor } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
+import {
+  buildRelease,
+  describeReleased,
+  listReleases,
+  type ReleasedBuild,
+} from './released-build.js'
 
 jest.setTimeout(60_000)
 
@@ -23,7 +28,7 @@ describeReleased('cron of the released version', () => {
   const log: Logger = { debug() {}, info() {}, warn, error: warn }
 
   beforeAll(async () => {
-    build = await buildRelease(RELEASES.second)
+    build = await buildRelease('0.1-second')
     cluster = await startCluster({ size: 1, storage: 'memory' })
     const old = { ...(await build.importClient()), ...(await build.importRecipes()) }
     versions = { old, new: { connect, Cron } }
@@ -145,16 +150,16 @@ describeReleased('cron of the released version', () => {
     for (const list of ticks.values()) expect(list).toEqual(list.map((_, i) => list[0]! + 250 * i))
   })
 
-  test.each(sampleCases(Object.values(RELEASES), 2))(
+  test.each(sampleCases(listReleases('0.1-first'), 2))(
     'a node of %s runs no tick from before a restore',
-    async (commit) => {
-      const released = await buildRelease(commit)
+    async (release) => {
+      const released = await buildRelease(release)
       const client = (await released.importClient()).connect({ endpoints: cluster.endpoints })
-      const cron = new (await released.importRecipes()).Cron(client, commit)
+      const cron = new (await released.importRecipes()).Cron(client, release)
       // The first release has only the old name of the method.
       opened.push({ client, cron: Object.assign(cron, { close: cron.close ?? cron.stop }) })
       await cron.put({ name: 'beat', schedule: '* * * * * *', catchUp: 'all' })
-      const key = `cron/${commit}/jobs/beat`
+      const key = `cron/${release}/jobs/beat`
       const untilMs = Date.now()
       const { times: _, ...job } = (await client.kv.get(key))!.json<{ times?: unknown }>()
       const value = Buffer.from(JSON.stringify({ ...job, sinceMs: untilMs - 60_000 }))

@@ -9,7 +9,7 @@ import { etcdServer, ProcessCluster } from '../support/processes/process-cluster
 import { RecipeSimulation } from '../support/simulated-cluster/recipe-simulation.js'
 import { describeWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
-import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+import { buildRelease, describeReleased } from './released-build.js'
 
 const NAMES = Array.from({ length: 24 }, (_, i) => `name-${i}`)
 
@@ -17,7 +17,7 @@ describeReleased('beside released processes', () => {
   let released: typeof today
   let sim: RecipeSimulation
   beforeAll(async () => {
-    released = await (await buildRelease(RELEASES.third)).importRecipes()
+    released = await (await buildRelease('0.2')).importRecipes()
     sim = await RecipeSimulation.start()
   })
   afterAll(() => sim.stop())

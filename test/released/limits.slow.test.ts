@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import * as today from '../../recipes/index.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
+import { buildRelease, describeReleased, type ReleasedBuild } from './released-build.js'
 
 describeReleased('a released client and this one', () => {
   let build: ReleasedBuild
@@ -14,7 +14,7 @@ describeReleased('a released client and this one', () => {
   let newClient: Client
 
   beforeAll(async () => {
-    ;[build, cluster] = await Promise.all([buildRelease(RELEASES.second), ProcessCluster.start(1)])
+    ;[build, cluster] = await Promise.all([buildRelease('0.1-second'), ProcessCluster.start(1)])
     released = await build.importRecipes()
     oldClient = (await build.importClient()).connect({ endpoints: cluster.endpoints })
     newClient = connect({ endpoints: cluster.endpoints })

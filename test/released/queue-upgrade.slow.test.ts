@@ -7,7 +7,7 @@ import { Queue } from '../../recipes/index.js'
 import { LegacyQueue } from '../../recipes/queue/legacy/legacy-queue.js'
 import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+import { buildRelease, describeReleased } from './released-build.js'
 
 type Version = 'old' | 'new'
 
@@ -17,7 +17,7 @@ describeReleased('a queue of version 0.2', () => {
   let cluster: ProcessCluster
 
   beforeAll(async () => {
-    const build = await buildRelease(RELEASES.third)
+    const build = await buildRelease('0.2')
     apis.old = { ...(await build.importClient()), ...(await build.importRecipes()) }
     cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
   })

@@ -1,11 +1,11 @@
-/** Queues that the second release stored, and its producers and consumers beside today's. */
+/** Queues that the second release of 0.1 stored, and its producers and consumers beside today's. */
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
 import { Queue, type QueueOptions } from '../../recipes/index.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES, type ReleasedBuild } from './released-build.js'
+import { buildRelease, describeReleased, type ReleasedBuild } from './released-build.js'
 
 const YEAR_MS = 365 * 86_400_000
 
@@ -16,7 +16,7 @@ describeReleased('queues of the released version and this one', () => {
   const warnings: string[] = []
 
   beforeAll(async () => {
-    build = await buildRelease(RELEASES.second)
+    build = await buildRelease('0.1-second')
     cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
   })
   afterEach(() => {

@@ -6,24 +6,42 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { buildOnce } from '../support/build-once.js'
+import { byDepth } from '../support/depth.js'
 import type { ServerProgram } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
 import type { Tool } from '../support/tools/command-run.js'
 
-/** The released commits. The first two are version 0.1.0, and the others 0.2.0, 0.3.0 and 0.4.0. */
-export const RELEASES = {
-  first: 'ce6282c',
-  second: 'a67ecdd5',
-  third: 'd486bc8c',
-  fourth: '4f916773',
-  fifth: 'fa22500e',
+/** The commit of each release, oldest first. Version 0.1.0 was released twice. */
+const RELEASES = {
+  '0.1-first': 'ce6282c',
+  '0.1-second': 'a67ecdd5',
+  '0.2': 'd486bc8c',
+  '0.3': '4f916773',
+  '0.4': 'fa22500e',
+  '0.5': '5d605cdc',
 } as const
+
+/** The name of a release. */
+export type Release = keyof typeof RELEASES
+
+/** Returns the releases from `oldest` on. */
+export function listReleases(oldest: Release): Release[] {
+  const all = Object.keys(RELEASES) as Release[]
+  return all.slice(all.indexOf(oldest))
+}
+
+/** Returns the releases from `oldest` on in a full run, and otherwise only the newest. */
+export function sampleReleases(oldest: Release): Release[] {
+  return listReleases(oldest).slice(byDepth(-1, 0))
+}
 
 /** Where the command starts: from 0.4 on, in 0.2 and 0.3, and in 0.1. A later main.js needs a bundle. */
 const COMMAND_PATHS = ['cli/start.js', 'server/cli/start.js', 'server/cli/main.js']
 
 /** A compiled released version. */
 export interface ReleasedBuild {
+  /** The folder of its compiled files. */
+  readonly dist: string
   /** Its `conclave` command. */
   readonly command: Tool
   readonly server: ServerProgram
@@ -47,13 +65,16 @@ export function describeReleased(title: string, declare: () => void): void {
   )
 }
 
-/** Compiles a released commit into `dist/released`, unless it is there. It uses our dependencies. */
-export async function buildRelease(commit: string): Promise<ReleasedBuild> {
+/** Compiles a release into `dist/released`, unless it is there. It uses our dependencies. */
+export async function buildRelease(release: Release): Promise<ReleasedBuild> {
+  const commit = RELEASES[release]
   const directory = resolve('dist/released', commit)
   await buildOnce(directory, () => compile(commit, directory))
-  const importFile = (path: string) => import(pathToFileURL(join(directory, 'dist', path)).href)
-  const command = COMMAND_PATHS.map((path) => join(directory, 'dist', path)).find(existsSync)!
+  const dist = join(directory, 'dist')
+  const importFile = (path: string) => import(pathToFileURL(join(dist, path)).href)
+  const command = COMMAND_PATHS.map((path) => join(dist, path)).find(existsSync)!
   return {
+    dist,
     command: { program: process.execPath, first: [command] },
     server: { program: process.execPath, first: [command, 'server'] },
     importClient: () => importFile('client/index.js'),

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
 import { Semaphore } from '../../recipes/index.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+import { buildRelease, describeReleased, sampleReleases } from './released-build.js'
 
 describeReleased('a semaphore with a new limit', () => {
   let cluster: ProcessCluster
@@ -14,30 +14,27 @@ describeReleased('a semaphore with a new limit', () => {
   })
   afterAll(() => cluster?.stop())
 
-  test.each([RELEASES.third, RELEASES.fourth, RELEASES.fifth])(
-    'works beside %s',
-    async (release) => {
-      const build = await buildRelease(release)
-      const { endpoints } = cluster
-      const oldClient = (await build.importClient()).connect({ endpoints })
-      const newClient = connect({ endpoints })
-      try {
-        const old = new (await build.importRecipes()).Semaphore(oldClient, release, { limit: 2 })
-        const two = await old.acquire({ permits: 2 })
-        const raised = new Semaphore(newClient, release, { limit: 3 })
-        const third = await raised.acquire()
-        expect(await raised.tryAcquire()).toBeUndefined()
-        const waiting = old.acquire()
-        while ((await raised.participants()).length < 3);
-        await two.release()
-        await waiting
-        await third.release()
-        expect(await new Semaphore(newClient, release, { limit: 1 }).tryAcquire()).toBeUndefined()
-        expect(await old.tryAcquire()).toBeDefined()
-      } finally {
-        oldClient.close()
-        newClient.close()
-      }
-    },
-  )
+  test.each(sampleReleases('0.2'))('works beside %s', async (release) => {
+    const build = await buildRelease(release)
+    const { endpoints } = cluster
+    const oldClient = (await build.importClient()).connect({ endpoints })
+    const newClient = connect({ endpoints })
+    try {
+      const old = new (await build.importRecipes()).Semaphore(oldClient, release, { limit: 2 })
+      const two = await old.acquire({ permits: 2 })
+      const raised = new Semaphore(newClient, release, { limit: 3 })
+      const third = await raised.acquire()
+      expect(await raised.tryAcquire()).toBeUndefined()
+      const waiting = old.acquire()
+      while ((await raised.participants()).length < 3);
+      await two.release()
+      await waiting
+      await third.release()
+      expect(await new Semaphore(newClient, release, { limit: 1 }).tryAcquire()).toBeUndefined()
+      expect(await old.tryAcquire()).toBeDefined()
+    } finally {
+      oldClient.close()
+      newClient.close()
+    }
+  })
 })

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
-import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+import { buildRelease, describeReleased, sampleReleases } from './released-build.js'
 
 jest.setTimeout(120_000)
 
@@ -38,8 +38,8 @@ async function expectBothToClose(path: string): Promise<void> {
 test('beside a copy of this version', () => expectBothToClose('dist/recipes/index.js'))
 
 describeReleased('beside a released copy', () => {
-  test.each([RELEASES.fourth, RELEASES.fifth])('of %s', async (commit) => {
-    await buildRelease(commit)
-    await expectBothToClose(`dist/released/${commit}/dist/recipes/index.js`)
+  test.each(sampleReleases('0.3'))('of %s', async (release) => {
+    const { dist } = await buildRelease(release)
+    await expectBothToClose(`${dist}/recipes/index.js`)
   })
 })

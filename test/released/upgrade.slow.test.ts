@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { afterEach, beforeAll, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
 import { enableUsers, ROOT, USER } from '../support/auth/enable-users.js'
-import { byDepth } from '../support/depth.js'
 import { CheckedLoad } from '../support/processes/checked-load.js'
 import {
   OUR_COMMAND,
@@ -14,7 +13,7 @@ import {
   type ServerProgram,
   waitFor,
 } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, RELEASES } from './released-build.js'
+import { buildRelease, describeReleased, sampleReleases } from './released-build.js'
 import { storedKeys } from './stored-keys.js'
 
 jest.setTimeout(240_000)
@@ -30,7 +29,7 @@ describeReleased('a released version and this one', () => {
   let load: CheckedLoad | undefined
 
   beforeAll(async () => {
-    released = (await buildRelease(RELEASES.first)).server
+    released = (await buildRelease('0.1-first')).server
   })
   afterEach(async () => {
     client?.close()
@@ -56,10 +55,10 @@ describeReleased('a released version and this one', () => {
     await load!.waitForWrites()
   }
 
-  test.each(Object.values(RELEASES).slice(byDepth(-1, 0)))(
+  test.each(sampleReleases('0.1-first'))(
     '%s: replace each other one member at a time, under load',
-    async (commit) => {
-      const released = (await buildRelease(commit)).server
+    async (release) => {
+      const released = (await buildRelease(release)).server
       await start(3, released, FLAGS)
       load = new CheckedLoad(cluster.endpoints)
       await load.waitForWrites()
@@ -76,13 +75,10 @@ describeReleased('a released version and this one', () => {
   )
 
   test.each([
-    [RELEASES.second, 'SIGTERM'],
-    [RELEASES.second, 'SIGKILL'],
-    [RELEASES.third, 'SIGKILL'],
-    [RELEASES.fourth, 'SIGKILL'],
-    [RELEASES.fifth, 'SIGKILL'],
-  ] as const)('%s: a directory with users opens whole after %s', async (commit, signal) => {
-    await start(1, (await buildRelease(commit)).server, ['--bcrypt-cost=4'])
+    ['0.1-second', 'SIGTERM'] as const,
+    ...sampleReleases('0.1-second').map((release) => [release, 'SIGKILL'] as const),
+  ])('%s: a directory with users opens whole after %s', async (release, signal) => {
+    await start(1, (await buildRelease(release)).server, ['--bcrypt-cost=4'])
     const lease = await client.lease.grant(3_600)
     await client.kv.put('app/leased', 'v', { lease: lease.id })
     await client.kv.put('secret', 'compacted')

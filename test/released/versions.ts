@@ -6,41 +6,33 @@ import type { ConnectOptions } from '../../client/index.js'
 import * as recipes from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { PATIENT_MS } from '../support/client/patient.js'
-import { IS_FULL } from '../support/depth.js'
 import {
   OUR_COMMAND,
   ProcessCluster,
   type ServerProgram,
 } from '../support/processes/process-cluster.js'
 import { conclave, runQuickly } from '../support/tools/own-command.js'
-import { buildRelease, RELEASES } from './released-build.js'
+import { buildRelease, type Release, sampleReleases } from './released-build.js'
 
-const COMMITS = { '0.3': RELEASES.fourth, '0.4': RELEASES.fifth }
+/** The version of a member, a service or a command. Services need 0.3 or later. */
+export type Version = Release | 'today'
 
-/** A released version whose `Coordinator` has all recipes. */
-export type Released = keyof typeof COMMITS
-/** The version of a member, a service or a command. */
-export type Version = Released | 'today'
-
-/** All values of {@link Released}. */
-export const RELEASED = Object.keys(COMMITS) as Released[]
-
-/** Returns an upgrade from each version and a rollback to it, as rows of `test.each`. */
-export function listBothWays(...versions: Released[]): [from: Version, to: Version][] {
-  return versions.flatMap((version) => [
-    [version, 'today'],
-    ['today', version],
+/** Returns an upgrade from each of {@link sampleReleases} and a rollback to it, as rows of `test.each`. */
+export function listBothWays(oldest: Release): [from: Version, to: Version][] {
+  return sampleReleases(oldest).flatMap((release) => [
+    [release, 'today'],
+    ['today', release],
   ])
 }
 
-/** The rows of {@link listBothWays} for all versions. A short run goes back only to the newest. */
-export const BOTH_WAYS = listBothWays(...RELEASED).filter(([, to]) => IS_FULL || to !== '0.3')
-
-const buildReleased = (version: Released) => buildRelease(COMMITS[version])
-
 /** Returns the program that runs a member. */
 export async function getServer(version: Version): Promise<ServerProgram> {
-  return version === 'today' ? OUR_COMMAND : (await buildReleased(version)).server
+  return version === 'today' ? OUR_COMMAND : (await buildRelease(version)).server
+}
+
+/** Imports `conclave/recipes`. The type is today's: use only what the version had. */
+export async function importRecipes(version: Version): Promise<typeof recipes> {
+  return version === 'today' ? recipes : (await buildRelease(version)).importRecipes()
 }
 
 /** Starts a cluster of one member. */
@@ -57,8 +49,7 @@ export async function startService(
   options: ConnectOptions = {},
   instance: string = version,
 ): Promise<recipes.Coordinator> {
-  const { Coordinator } =
-    version === 'today' ? recipes : await (await buildReleased(version)).importRecipes()
+  const { Coordinator } = await importRecipes(version)
   const clientOptions = { log: silentLog, timeoutMs: PATIENT_MS, ...options }
   const app = new Coordinator({
     service: 'orders',
@@ -74,7 +65,7 @@ export async function startService(
 
 /** Runs the `conclave` command, and expects it to succeed. */
 export async function runConclave(version: Version, ...args: string[]): Promise<void> {
-  const command = version === 'today' ? conclave : (await buildReleased(version)).command
+  const command = version === 'today' ? conclave : (await buildRelease(version)).command
   const { code, stderr } = await runQuickly(command, [
     `--command-timeout=${PATIENT_MS}ms`,
     `--dial-timeout=${PATIENT_MS}ms`,

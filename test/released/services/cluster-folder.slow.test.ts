@@ -3,13 +3,12 @@
 import { expect, test } from '@jest/globals'
 import { cleanups } from '../../support/cleanups.js'
 import { connectPatiently } from '../../support/client/patient.js'
-import { sampleCases } from '../../support/depth.js'
 import { FolderCluster } from '../folder-cluster.js'
-import { describeReleased } from '../released-build.js'
-import { RELEASED, type Version } from '../versions.js'
+import { describeReleased, sampleReleases } from '../released-build.js'
+import type { Version } from '../versions.js'
 
 describeReleased('the folder of a released cluster', () => {
-  test.each(sampleCases(RELEASED, 1))(
+  test.each(sampleReleases('0.3'))(
     '%s: serves through an upgrade, a renewal and new permissions',
     async (old) => {
       const cluster = await FolderCluster.start(old)

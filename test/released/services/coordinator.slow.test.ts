@@ -3,13 +3,13 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { BOTH_WAYS, getServer, startService } from '../versions.js'
+import { getServer, listBothWays, startService } from '../versions.js'
 
 /** Has the characters that keys escape. */
 const NAME = ['a/b,c@%', 7]
 
 describeReleased('a Coordinator', () => {
-  describe.each(BOTH_WAYS)('of %s, with a member and a service of %s', (from, to) => {
+  describe.each(listBothWays('0.3'))('of %s, with a member and a service of %s', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
       cluster = await ProcessCluster.start(1, {

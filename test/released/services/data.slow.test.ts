@@ -2,13 +2,12 @@
 
 import { rm } from 'node:fs/promises'
 import { describe, expect, test } from '@jest/globals'
-import { sampleCases } from '../../support/depth.js'
 import type { ProcessCluster } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
 import { type StoredKey, storedKeys } from '../stored-keys.js'
 import {
-  BOTH_WAYS,
   getServer,
+  listBothWays,
   runConclave,
   startMember,
   startService,
@@ -49,7 +48,7 @@ async function expectData(
 }
 
 describeReleased('keys, leases, queues and results of once', () => {
-  describe.each(sampleCases(BOTH_WAYS, 2))('pass from %s to %s', (from, to) => {
+  describe.each(listBothWays('0.3'))('pass from %s to %s', (from, to) => {
     test('in the data directory of a member that was killed', async () => {
       const cluster = await startMember(from)
       const written = await write(from, cluster)

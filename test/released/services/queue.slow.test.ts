@@ -2,10 +2,9 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { Queue, QueueOptions } from '../../../recipes/index.js'
-import { sampleCases } from '../../support/depth.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { BOTH_WAYS, getServer, startService, type Version } from '../versions.js'
+import { getServer, listBothWays, startService, type Version } from '../versions.js'
 
 const HOUR_MS = 3_600_000
 /** Too large for the record of an item, so it has its own key. */
@@ -25,8 +24,7 @@ async function take(queue: Queue<string>, count: number): Promise<string[]> {
 }
 
 describeReleased('a queue', () => {
-  const pairs = sampleCases(BOTH_WAYS, 2)
-  describe.each(pairs)('of %s, with a member and a service of %s', (from, to) => {
+  describe.each(listBothWays('0.3'))('of %s, with a member and a service of %s', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
       cluster = await ProcessCluster.start(1, {

@@ -1,4 +1,4 @@
-/** Version 0.4 and this one read each other's jobs, and run them together. */
+/** A released version and this one read each other's jobs, and run them together. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { Coordinator, Cron, JobHandler, JobOptions } from '../../../recipes/index.js'

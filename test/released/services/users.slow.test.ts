@@ -1,4 +1,4 @@
-/** The limits of users and the revoked keys of 0.4 hold in this version, and after a rollback. */
+/** The limits of users and the revoked keys of a release hold in this version, and after a rollback. */
 
 import { describe, expect, test } from '@jest/globals'
 import { cleanups } from '../../support/cleanups.js'

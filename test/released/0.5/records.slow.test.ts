@@ -1,0 +1,126 @@
+/** The records that 0.5 added mean the same to a release and to this version. */
+
+import { createServer } from 'node:http'
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
+import { waitForAbort } from '../../../recipes/core/retry/abort.js'
+import type { Coordinator, RunContext } from '../../../recipes/index.js'
+import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
+import { describeReleased } from '../released-build.js'
+import { getServer, importRecipes, listBothWays, startMember, startService } from '../versions.js'
+
+const HOUR_MS = 3_600_000
+const LEAP_DAY = '0 3 29 2 *'
+/** A small cron group has five members: the nodes whose names have the greatest hashes. */
+const MEMBERS = [...'abcef']
+const STANDBY = 'd'
+
+describeReleased('the records of a service', () => {
+  describe.each(listBothWays('0.5'))('of %s, with a member and a service of %s', (from, to) => {
+    let cluster: ProcessCluster
+    beforeAll(async () => {
+      const server = await getServer(to)
+      cluster = await ProcessCluster.start(1, { server, flags: ['--storage=memory'] })
+    })
+    afterAll(() => cluster?.stop())
+    const startBoth = () => Promise.all([startService(from, cluster), startService(to, cluster)])
+    const inspect = async (version: typeof from, { client }: Coordinator) =>
+      new (await importRecipes(version)).Inspector(client)
+
+    test('list standby nodes, which take over from the members of the other version', async () => {
+      const ran: string[] = []
+      const start = async (version: typeof from, instance: string) => {
+        const app = await startService(version, cluster, {}, instance)
+        return { app, cron: await app.schedule('wide', LEAP_DAY, () => ran.push(instance)) }
+      }
+      const members = await Promise.all(MEMBERS.map((name) => start(to, name)))
+      const standby = await start(from, STANDBY)
+      const { app, cron } = members[0]!
+      await waitFor('the standby node', async () => {
+        const { kvs } = await app.client.kv.getAll({ prefix: 'conclave/cron/' })
+        return kvs.some(({ keyString }) => keyString.includes('/@standby/'))
+      })
+      expect((await cron.jobs())[0]!.nodes.slice(MEMBERS.length)).toEqual([STANDBY])
+      await Promise.all(members.map(({ app }) => app.close()))
+      await standby.cron.trigger('wide')
+      await waitFor('the run', () => ran.length > 0)
+      expect(ran).toEqual([STANDBY])
+    })
+
+    test('cancel a run on the other version', async () => {
+      const [operator, worker] = await startBoth()
+      const cron = await operator.schedule('other', LEAP_DAY, () => {})
+      await new Promise<void>((started, fail) => {
+        const work = ({ signal }: RunContext) => {
+          started()
+          return waitForAbort(signal)
+        }
+        worker.schedule('endless', LEAP_DAY, work, { firstRun: 'now' }).catch(fail)
+      })
+      expect(await cron.cancel('endless')).toBe(1)
+      await waitFor('its end', async () => (await cron.history('endless')).length > 0)
+      expect(await cron.history('endless')).toMatchObject([{ outcome: 'cancelled' }])
+    })
+
+    test('show a failing leader', async () => {
+      const [first, second] = await startBoth()
+      first.lead('failing', () => Promise.reject(new RangeError('no paper')))
+      const inspector = await inspect(to, second)
+      const read = async () => (await inspector.leaders()).items[0]?.failing
+      await waitFor('the problem', async () => (await read()) !== undefined)
+      expect(await read()).toMatchObject({ failure: { name: 'RangeError', message: 'no paper' } })
+    })
+
+    test('lead to an instance that is registered under another name', async () => {
+      const [callee, caller] = await startBoth()
+      const server = createServer(({ url }, response) => response.end(url)).listen(0, '127.0.0.1')
+      await callee.register({ name: 'billing', server, metadata: { zone: 'a' } })
+      expect(await (await caller.fetch('http://billing/invoices')).text()).toBe('/invoices')
+      const { url } = await caller.resolve('billing')
+      expect(await (await fetch(`${url}/refunds`)).text()).toBe('/refunds')
+      const instances = caller.instances('billing')
+      await waitFor('the view', () => instances.pickable().length > 0)
+      expect(instances.pickable()).toMatchObject([{ id: from, metadata: { zone: 'a' } }])
+      await callee.close()
+      await waitFor('its removal', () => instances.pickable().length === 0)
+    })
+
+    test('keep skipped ticks, a first run and the end of a pause in a data directory', async () => {
+      const cluster = await startMember(from)
+      const read = async (version: typeof from) => {
+        const app = await startService(version, cluster)
+        const inspector = await inspect(version, app)
+        const { pausedUntilMs } = await inspector.queue('mails')
+        const { dropped } = await inspector.runs('slow')
+        await app.close()
+        // The ticks that the paused job misses grow with time.
+        return { pausedUntilMs, skipped: dropped.filter(({ cause }) => cause === 'overlap') }
+      }
+      let firstRuns = 0
+      const declare = (app: Coordinator) =>
+        app.schedule('index', LEAP_DAY, ({ data }) => data ?? firstRuns++, { firstRun: 'now' })
+      const first = await startService(from, cluster)
+      const inspector = await inspect(from, first)
+      await first.queue('mails').pause({ durationMs: HOUR_MS })
+      const cron = await declare(first)
+      await first.schedule('slow', '@every 100ms', ({ signal }) => waitForAbort(signal))
+      await waitFor('a skipped tick', async () => (await inspector.runs('slow')).dropped.length > 0)
+      await waitFor('the first run', async () => (await cron.history('index')).length > 0)
+      await cron.pause({ job: 'slow' })
+      await cron.cancel('slow')
+      await first.close()
+      const written = await read(from)
+      expect(written.pausedUntilMs).toEqual(expect.any(Number))
+      expect(written.skipped).not.toEqual([])
+
+      await cluster.members[0]!.end('SIGKILL')
+      cluster.members[0]!.start({ server: await getServer(to) })
+      await cluster.leader(true)
+      expect(await read(to)).toEqual(written)
+      // A second first run would start before the triggered one.
+      const next = await declare(await startService(to, cluster))
+      await next.trigger('index', { data: 'triggered' })
+      await waitFor('the next run', async () => (await next.history('index')).length > 1)
+      expect(firstRuns).toBe(1)
+    })
+  })
+})

@@ -1,0 +1,51 @@
+/** `conclave init --update` with folders that 0.4 or a later release wrote. */
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from '@jest/globals'
+import { createFolderPath } from '../../support/cluster-folder.js'
+import { STAND_IN_TOOLS } from '../../support/deploy/stand-in-cluster.js'
+import { createMachines } from '../../support/deploy/stand-in-machines.js'
+import { describeWithTools } from '../../support/skip.js'
+import { runInProcess } from '../../support/tools/own-command.js'
+import { describeReleased, type Release, sampleReleases } from '../released-build.js'
+import { runConclave } from '../versions.js'
+
+async function initReleased(release: Release, platform: string): Promise<string> {
+  const folder = createFolderPath()
+  await runConclave(release, 'init', '--hosts=a,b,c', `--for=${platform}`, `--dir=${folder}`)
+  return folder
+}
+
+const update = async (folder: string) =>
+  (await runInProcess(['init', '--update', `--dir=${folder}`])).stdout
+
+describeReleased('a folder', () => {
+  describe.each(sampleReleases('0.4'))('of %s', (release) => {
+    test.each([
+      ['systemd', 'a'],
+      ['compose', 'a'],
+      ['kubernetes', 'all'],
+    ])('for %s keeps its settings, and no script counts as edited', async (platform, member) => {
+      const folder = await initReleased(release, platform)
+      const readSettings = () =>
+        readFileSync(join(folder, 'members', member, 'conclave.env'), 'utf8')
+      const before = readSettings()
+      expect(await update(folder)).not.toMatch(/edited|Kept/)
+      expect(await update(folder)).toContain('is up to date')
+      expect(readSettings()).toBe(before)
+    })
+
+    describeWithTools(STAND_IN_TOOLS, 'on machines', () => {
+      test('deploys before and after the update, and keeps the data', async () => {
+        const folder = await initReleased(release, 'systemd')
+        const cluster = await createMachines(folder)
+        await cluster.mustDeploy()
+        await cluster.write('old')
+        await update(folder)
+        await cluster.mustDeploy()
+        expect(await cluster.read()).toEqual(Array(3).fill('old'))
+      })
+    })
+  })
+})
