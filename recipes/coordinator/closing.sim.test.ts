@@ -1,4 +1,4 @@
-/** Closing is prompt, spends no attempt, and lets a callback await the `close()` of its own recipe. */
+/** Closing is prompt, and spends no attempt. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
@@ -62,35 +62,6 @@ test('close() gives a leader that has taken its signal only its stopTimeoutMs', 
   await sim.until('the leader', () => selector.leads)
   expect(await sim.time(app.close())).toBeCloseTo(2_000, -3)
   expect(sim.logged.join()).toMatch(/lost the leadership.*raise stopTimeoutMs/)
-})
-
-describe('a callback may await the close() of', () => {
-  test.each(['its consumer', 'its queue', 'its coordinator'])(
-    '%s, and its item counts',
-    async (what) => {
-      const { app } = sim.createInstance('a')
-      const queue = app.queue('q')
-      const consumer = queue.consume(async ({ signal }) => {
-        await (what === 'its consumer' ? consumer : what === 'its queue' ? queue : app).close()
-        return signal.aborted
-      })
-      const result = sim.createInstance('b').app.queue('q').run(1)
-      expect(await sim.time(result)).toBeLessThan(2_000)
-      expect([await result, sim.logged]).toEqual([false, []])
-    },
-  )
-
-  test('its leader selector, and the next candidate leads', async () => {
-    const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
-    const selector = a.app.lead('x', async () => {
-      b.app.lead('x', () => events.push('b leads'))
-      await selector.close()
-      events.push('a has closed')
-    })
-    const events: string[] = []
-    await sim.until('the next leader', () => events.length === 2, 2_000)
-    expect([events, sim.logged]).toEqual([['a has closed', 'b leads'], []])
-  })
 })
 
 test('a close() that a handler does not await resolves after its item is acknowledged', async () => {

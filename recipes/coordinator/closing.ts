@@ -8,6 +8,9 @@
  * 5. Send no more requests, and wait for those that are pending.
  * 6. Abort the signals of the locks. Keep the keys of running callbacks until the last second.
  * 7. Return the items, and revoke the leases, which frees whatever is left.
+ *
+ * A callback that has called `close()` may be awaiting it. Step 3 does not wait for such a callback,
+ * and its call resolves before step 6; see core/callbacks/own-close.ts.
  */
 
 import {
@@ -16,10 +19,11 @@ import {
   promiseWithResolvers,
   runInCleanContext,
 } from '../../client/internal.js'
+import type { Callback } from '../core/callbacks/callback.js'
 import { waitForClosing } from '../core/callbacks/context.js'
 import type { RunningWork } from '../core/callbacks/running-work.js'
 import { describeCallback, type Owner } from '../core/owner.js'
-import { waitAtMost } from '../core/waiting/time-limit.js'
+import { CHECK_INTERVAL_MS, waitAtMost, waitUntil } from '../core/waiting/time-limit.js'
 import type { Registry } from '../registry/registry.js'
 import { ClosingCalls } from './closing-calls.js'
 import type { SessionGroups } from './session-groups.js'
@@ -43,6 +47,8 @@ const NOTICE_MS = 500
 const RESERVE_MS_MAX = 2_500
 /** The share of that time that is kept for step 7. */
 const LAST_SHARE = 0.4
+/** The share of that time that is left when a callback that has called `close()` is aborted. */
+const CALLER_SHARE = 0.6
 
 /** The closing of one coordinator. It starts at once, logs its failures, and never rejects. */
 export class Closing {
@@ -64,19 +70,28 @@ export class Closing {
 
   /** Resolves after step 3. Step 4 waits for {@link finish}, as long as the time limit allows. */
   waitUntilDrained(): Promise<void> {
-    return waitForClosing(this.#owner, this.#owner.client, this.#drained.promise, 0)
+    return this.#waitFor(this.#drained.promise)
   }
 
   /** Resolves after the last step. */
   finish(): Promise<void> {
     this.#closeCalled.resolve()
-    return waitForClosing(this.#owner, this.#owner.client, this.#closed, 0)
+    return this.#waitFor(this.#closed)
+  }
+
+  #waitFor(step: Promise<void>): Promise<void> {
+    const owner = this.#owner
+    return waitForClosing(owner, owner.client, step, () => owner.running.list())
   }
 
   async #close(): Promise<void> {
     const [owner, { prefix, recorders, onClosed }] = [this.#owner, this.#deps]
     const calls = new ClosingCalls(owner.client, prefix)
+    const timer = owner.client.clock.after(this.#getLeftMs(2), () => {
+      for (const { closeCalls } of this.#listCallers()) closeCalls?.markDue()
+    })
     await this.#release(calls, await this.#drain(calls))
+    timer.cancel()
     await Promise.all(recorders.map((one) => one.close(this.#getLeftMs(0))))
     calls.end()
     // Node prints warnings in a later tick, and the process is about to exit.
@@ -97,10 +112,15 @@ export class Closing {
     )
     await this.#settle(leaving, this.#reserveMs)
     const drainMs = this.#getLeftMs(2)
-    const draining = owner.parts.map(async (part) => part.drain?.(drainMs))
-    await this.#settle(draining, drainMs)
+    const { parts } = owner
+    const draining = parts.map(async (part) => part.drain?.(drainMs))
+    const drained = this.#settle(draining, drainMs)
+    // Queues and crons have names, and servers do not.
+    const requests = Promise.allSettled(draining.filter((_, i) => !parts[i]!.named))
+    await this.#waitForOthers(drained, requests)
     const resigning = owner.parts.map(async (part) => part.resign?.())
-    await this.#settle(resigning, this.#getLeftMs(1))
+    await this.#settle([...resigning, drained], this.#getLeftMs(1))
+    await waitUntil(owner.client, () => !this.#listCallers().some(isHandler), this.#getLeftMs(1))
     await this.#settle([calls.wait('listener')], this.#getLeftMs(1))
     this.#drained.resolve()
     await this.#settle([this.#closeCalled.promise.then(() => calls.wait())], this.#getLeftMs(1))
@@ -117,6 +137,7 @@ export class Closing {
     await this.#settle([running.waitUntilIdle(), ...draining], this.#getLeftMs(1))
     owner.phase = 'finishing'
     await this.#settle([waitForRequests()], this.#getLeftMs(1))
+    if (this.#listCallers().length > 0) await this.#letCallersReturn()
     owner.phase = 'aborting'
     if (running.list().length > 0) {
       if (listRunning().length > 0) sessions.abort()
@@ -141,6 +162,33 @@ export class Closing {
       )
   }
 
+  /** Waits for step 2, or until it waits only for items and ticks that have called `close()`. */
+  async #waitForOthers(drained: Promise<unknown>, requests: Promise<unknown>): Promise<void> {
+    const { client, running } = this.#owner
+    while (!(await waitAtMost(client, drained, CHECK_INTERVAL_MS))) {
+      const handlers = running.list().filter(isHandler)
+      if (handlers.length > 0 && handlers.every(({ closeCalls }) => closeCalls))
+        return void (await Promise.race([drained, requests]))
+    }
+  }
+
+  /** Resolves the calls to `close()` that callbacks have made, before step 6 takes their work away. */
+  async #letCallersReturn(): Promise<void> {
+    const haveEnded = () => {
+      const callers = this.#listCallers()
+      // A framework calls `close()` when `drain()` has resolved.
+      for (const { closeCalls } of callers) closeCalls?.resolveNow()
+      return callers.length === 0
+    }
+    await waitUntil(this.#owner.client, haveEnded, this.#getLeftMs(CALLER_SHARE))
+    await Promise.all(this.#listCallers().map(({ closeCalls }) => closeCalls?.end()))
+  }
+
+  /** Returns the callbacks that have called a `close()` which waits for them. */
+  #listCallers(): Callback[] {
+    return this.#owner.running.list().filter(({ closeCalls }) => closeCalls)
+  }
+
   #getLeftMs(reserves: number): number {
     const { closesAtMs, client } = this.#owner
     return Math.max(0, closesAtMs - reserves * this.#reserveMs - client.clock.now())
@@ -152,6 +200,10 @@ export class Closing {
       client.log?.warn(`A step in closing the coordinator failed: ${messageOf(error)}`)
     return waitAtMost(client, Promise.all(steps.map((step) => step.catch(report))), ms)
   }
+}
+
+function isHandler({ work }: Callback): boolean {
+  return work.kind === 'item' || work.kind === 'tick'
 }
 
 function listSome(labels: readonly string[]): string {

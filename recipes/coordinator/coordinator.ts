@@ -10,6 +10,8 @@ import {
   TtlLeases,
 } from '../../client/internal.js'
 import type { Config } from '../config/config.js'
+import { CLOSING_MS } from '../core/callbacks/callback.js'
+import { listCallersOf } from '../core/callbacks/context.js'
 import { checkHandler } from '../core/checks/values.js'
 import { OutageBuffer } from '../core/outage/outage-buffer.js'
 import { Owner } from '../core/owner.js'
@@ -98,7 +100,6 @@ export interface CoordinatorHealth {
   readonly problems: readonly string[]
 }
 
-const CLOSE_TIMEOUT_MS = 25_000
 const HEALTH_TIMEOUT_MS = 900
 const PROBLEMS_MAX = 20
 
@@ -125,7 +126,6 @@ export class Coordinator implements AsyncDisposable {
   readonly version: string
   readonly prefix: string
   readonly #keys: CoordinatorKeys
-  readonly #closeTimeoutMs: number
   readonly #sessions: SessionGroups
   readonly #owner: Owner
   readonly #registry: Registry
@@ -151,13 +151,12 @@ export class Coordinator implements AsyncDisposable {
     this.prefix = options.prefix ?? DEFAULT_PREFIX
     this.client =
       client ?? connect({ ...options.clientOptions, ...(endpoints !== undefined && { endpoints }) })
-    this.#closeTimeoutMs = options.closeTimeoutMs ?? CLOSE_TIMEOUT_MS
     this.#keys = new CoordinatorKeys(this.prefix)
     const session = { ...pickSessionOptions(options), owner: this.instance }
-    const { outageMsMax } = options
+    const { outageMsMax, closeTimeoutMs = CLOSING_MS } = options
     this.#sessions = new SessionGroups(this.client, this.prefix, session, outageMsMax)
     const buffer = outageMsMax ? new OutageBuffer(this.client, outageMsMax) : undefined
-    this.#owner = new Owner(this.client, service, this.#sessions.get, buffer)
+    this.#owner = new Owner(this.client, service, this.#sessions.get, buffer, closeTimeoutMs)
     const discovery = { ...options.discovery }
     const release = pickReleaseOptions(options)
     this.#registry = new Registry(
@@ -362,8 +361,8 @@ export class Coordinator implements AsyncDisposable {
 
   /**
    * Calls `work` whenever this instance becomes the leader. The instance leads until `term.signal`
-   * aborts, even if `work` returns earlier. If `work` throws, it resigns and campaigns again. So it does
-   * if `work` has read that signal, and still runs `stopTimeoutMs` after the abort.
+   * aborts, even if `work` returns earlier. If `work` throws, it resigns and campaigns again. For the
+   * time that `work` has to stop, see the option `stopTimeoutMs`.
    *
    * @throws {ConclaveError} `invalid-argument`; `already-exists`; `closed`.
    */
@@ -608,7 +607,9 @@ export class Coordinator implements AsyncDisposable {
    * It logs what does not finish in time, and does not reject for it. Idempotent.
    *
    * Called from a running callback of this coordinator, or from a timer or promise that such a
-   * callback has created, it starts to close and resolves at once: it has to wait for that callback.
+   * callback has created, it waits for the other callbacks, and for that one until 5 s before the time
+   * limit. It then resolves, so that a callback which awaits it can still return in time. Other
+   * callbacks can delay that until 2.5 s before the limit.
    *
    * A later call waits for the first one.
    *
@@ -621,7 +622,7 @@ export class Coordinator implements AsyncDisposable {
    */
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     checkOptionNames(options, { timeoutMs: true })
-    const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#closeTimeoutMs, 'timeoutMs')
+    const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#owner.closeTimeoutMs, 'timeoutMs')
     await this.#startClosing(timeoutMs).finish()
   }
 
@@ -630,7 +631,7 @@ export class Coordinator implements AsyncDisposable {
    * Locks and `fetch` go on working until `close()` is called, within the same time limit.
    */
   async drain(): Promise<void> {
-    await this.#startClosing(this.#closeTimeoutMs).waitUntilDrained()
+    await this.#startClosing(this.#owner.closeTimeoutMs).waitUntilDrained()
   }
 
   /** @internal Lets closing end the connections of a server that its framework stops. */
@@ -681,7 +682,7 @@ export class Coordinator implements AsyncDisposable {
       return await start()
     } catch (error) {
       if (!this.closed) throw error
-      await this.close()
+      if (listCallersOf(this.#owner).length === 0) await this.close()
       throw this.#owner.createClosedError()
     }
   }

@@ -79,6 +79,7 @@ export class Owner implements CallbackOwner {
     readonly service: string,
     readonly getSessions: (kind: Work['kind'], path: string) => SessionSource,
     readonly buffer: OutageBuffer | undefined,
+    readonly closeTimeoutMs: number,
   ) {
     this.problems = new Problems(client.clock)
   }

@@ -562,7 +562,11 @@ export class Cron implements AsyncDisposable {
    * Stops the node: it claims no more ticks, waits up to `drainMs` for its handlers to return,
    * aborts the signals of those still running, and revokes its lease. Other nodes take over
    * immediately. If the cluster does not respond, the call resolves after 6 s, plus the time that
-   * handlers take. Idempotent. A handler may await it, and then does not wait for itself.
+   * handlers take. Idempotent.
+   *
+   * Called from a handler, it waits for the other handlers, and up to `drainMs` for that handler too.
+   * It then resolves without aborting that handler, which has `drainMs` again, and at least 5 s, to
+   * return. A handler may thus await this call, but that takes the whole `drainMs`.
    *
    * While the node closes, its handlers can still put and trigger jobs. A run that is aborted and
    * not repeated has the outcome `aborted`.
@@ -575,7 +579,7 @@ export class Cron implements AsyncDisposable {
     const { drainMs = DRAIN_MS } = options
     checkNotNegative(drainMs, 'drainMs')
     this.#stopping ??= this.#pending.finishAfter(drainMs, (ms) => this.#worker?.stop(ms))
-    return waitForClosing(this, this.client, this.#stopping, drainMs)
+    return waitForClosing(this, this.client, this.#stopping, () => this.#worker?.callbacks ?? [])
   }
 
   /** @deprecated Use {@link close}. */

@@ -11,13 +11,14 @@ import {
   computeBackoffMs,
   invalidArgument,
   type Known,
+  promiseWithResolvers,
   readProperty,
   recipeTelemetry,
   runInCleanContext,
   sleep,
   TypedEvents,
 } from '../../client/internal.js'
-import { Callback, type Outcome, STOP_TIMEOUT_MS } from '../core/callbacks/callback.js'
+import { Callback, CLOSING_MS, type Outcome, STOP_TIMEOUT_MS } from '../core/callbacks/callback.js'
 import { waitForClosing } from '../core/callbacks/context.js'
 import { checkHandler } from '../core/checks/values.js'
 import { LostError, rethrowUnlessLost } from '../core/errors.js'
@@ -56,7 +57,8 @@ export interface LeaderSelectorOptions extends SessionOptions {
   /** Whether to campaign again after the callback has finished. Default: true. */
   readonly autoRequeue?: boolean
   /**
-   * How long the callback has to stop after its signal aborts, in milliseconds. Default: 5,000.
+   * How long the callback has to stop after its signal aborts, in milliseconds. Default: 25,000, or
+   * a coordinator's `closeTimeoutMs`. After a loss, other processes by default wait only 5 s.
    *
    * The leadership then moves on, and the selector campaigns again. After a loss, or while a
    * coordinator closes, the next leader still waits for a callback that has never read its signal.
@@ -94,7 +96,7 @@ const BACK_OFF_MS_MIN = 100
 const BACK_OFF_MS_MAX = 10_000
 
 const MOVES_ON =
-  'It has read that signal, so it counts as stopped, and the leadership moves on. Make it return when the signal aborts.'
+  'It has read that signal, so the leadership moves on to other processes. Make it return when the signal aborts.'
 const KEEPS_LEADERSHIP =
   'It has never read that signal, so this process does not campaign, and others may wait until it returns. Make it stop when the signal aborts.'
 
@@ -116,8 +118,8 @@ const EVENTS: Known<keyof LeaderSelectorEvents> = {
  *    which deletes the key.
  * 4. Wait, with jitter and exponential backoff, and campaign again behind the other candidates.
  *
- * If the lease survives a loss, the next leader waits until the callback has ended or has had its
- * `stopTimeoutMs`. A callback that ignores its signal can still be running while the next leader is
+ * If the lease survives a loss, the next leader waits until the callback has ended or has had 5 s,
+ * or its `stopTimeoutMs`. A callback that ignores its signal can still be running while the next leader is
  * active: use the fencing token.
  *
  * @example
@@ -133,6 +135,7 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #options: LeaderSelectorOptions
   /** A coordinator's other recipes use its sessions too, so the selector must not close them. */
   readonly #owner: Owner | undefined
+  /** How long `close()`, and the next term of this selector, wait for an aborted callback. */
   readonly #stopTimeoutMs: number
   readonly #backoff: BackoffBounds
   readonly #events: TypedEvents<LeaderSelectorEvents>
@@ -141,6 +144,8 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #closeController = new AbortController()
   #running: Promise<void> | undefined
   #term: LeaderTerm | undefined
+  /** Aborts when a closing coordinator waits for no callback any longer. */
+  readonly #released = new AbortController()
   #isInTerm = false
   #isLastTerm = false
   /** Set while the callback of a lost term ignores its signal. */
@@ -183,7 +188,8 @@ export class LeaderSelector implements AsyncDisposable {
     this.#health = new LeaderHealth(client.clock, name, owner?.problems)
     this.#options = options
     this.#owner = owner
-    this.#stopTimeoutMs = checkPositiveMs(options.stopTimeoutMs ?? STOP_TIMEOUT_MS, 'stopTimeoutMs')
+    const closingMs = Math.max(owner?.closeTimeoutMs ?? CLOSING_MS, STOP_TIMEOUT_MS)
+    this.#stopTimeoutMs = checkPositiveMs(options.stopTimeoutMs ?? closingMs, 'stopTimeoutMs')
     const minMs = checkPositiveMs(options.backoffMinMs ?? BACK_OFF_MS_MIN, 'backoffMinMs')
     const maxMs = options.backoffMaxMs ?? Math.max(BACK_OFF_MS_MAX, minMs)
     if (checkPositiveMs(maxMs, 'backoffMaxMs') < minMs)
@@ -287,7 +293,8 @@ export class LeaderSelector implements AsyncDisposable {
    * Aborts the callback's signal, waits for the callback to finish, and closes the session. The
    * next candidate then becomes the leader. Idempotent.
    *
-   * The callback may await this call, which then resolves without waiting for the callback.
+   * Called from the callback, it waits up to `stopTimeoutMs` for that callback. It then resolves, and
+   * the callback has 5 s more to return. The callback may thus await it, but delays the next leader.
    *
    * @throws {WorkStuckError} if the callback is still running after `stopTimeoutMs`. This process
    *   no longer leads by then.
@@ -295,7 +302,7 @@ export class LeaderSelector implements AsyncDisposable {
   async close(): Promise<void> {
     this.#closeController.abort(createStoppedError())
     const closing = this.#pending.finishAfter(0, () => this.#running?.catch(() => {}))
-    await waitForClosing(this, this.#client, closing, this.#stopTimeoutMs)
+    await waitForClosing(this, this.#client, closing, () => [])
     if (this.#stuckError !== undefined) throw this.#stuckError
   }
 
@@ -337,8 +344,13 @@ export class LeaderSelector implements AsyncDisposable {
       isClosed: () => this.isClosed,
       listProblems: () => [this.problem],
       leave: () => this.stopCampaigning(),
-      // A callback that has not taken its signal has until the end of closing.
-      resign: () => waitAtMost(this.#client, this.close().catch(ignoreStuck), this.#stopTimeoutMs),
+      resign: () => {
+        const closed = this.close().catch(ignoreStuck)
+        const { stopTimeoutMs } = this.#options
+        // A callback that has not taken its signal has until the end of closing.
+        return stopTimeoutMs ? waitAtMost(this.#client, closed, stopTimeoutMs) : closed
+      },
+      release: () => this.#released.abort(),
     }
   }
 
@@ -424,21 +436,23 @@ export class LeaderSelector implements AsyncDisposable {
     stopping: AbortSignal,
   ): Promise<LostError | undefined> {
     const { key, activity, signal: lost } = leadership
-    const terms = { owner: this.#owner, recipes: [this], activity, stopMs: this.#stopTimeoutMs }
+    const stopMs = this.#options.stopTimeoutMs
+    const terms = { owner: this.#owner, recipes: [this], activity, stopMs }
     const callback = new Callback(session, key, { kind: 'leader', name: this.name }, terms)
     const term = new LeaderTerm(leadership, callback)
     const removeListeners = [
       onAbort(lost, () => callback.abort('lost', lost.reason)),
       onAbort(lost, () => this.#events.emit('lost', lost.reason)),
-      onAbort(stopping, () => callback.abort('closing', stopping.reason)),
+      onAbort(stopping, () => callback.abort('closing', stopping.reason, this.#stopTimeoutMs)),
     ]
     this.#term = term
     this.#isInTerm = true
     this.#health.recordStart()
     try {
       this.#events.emit('elected', term)
-      await this.#runCallback(callback, () => work(term), lost, stopping)
+      const abandoned = await this.#runCallback(callback, () => work(term), lost, stopping)
       term.end()
+      if (abandoned) await this.#waitForAbandoned(callback, abandoned.result, stopping)
       // The instance of a coordinator goes on leading.
       if (this.#owner) await waitForAbort(term.signal)
       return term.lost
@@ -456,19 +470,19 @@ export class LeaderSelector implements AsyncDisposable {
   }
 
   /**
-   * Waits until the callback has ended or is abandoned.
+   * Waits until the callback has ended or is abandoned. In that case, returns its pending result.
    *
    * @throws what the callback throws, unless the abort of its signal has caused that.
-   * @throws {WorkStuckError} if the selector is stopping, and the callback is abandoned.
    */
   async #runCallback(
     callback: Callback,
     call: () => unknown,
     lost: AbortSignal,
     stopping: AbortSignal,
-  ): Promise<void> {
-    const stopMs = this.#stopTimeoutMs
-    const ended = new Promise<Outcome>((onEnd) => void callback.start(call, onEnd))
+  ): Promise<{ result: Promise<unknown> } | undefined> {
+    const stopMs = this.#options.stopTimeoutMs ?? STOP_TIMEOUT_MS
+    const { promise: ended, resolve: onEnd } = promiseWithResolvers<Outcome>()
+    const result = callback.start(call, onEnd)
     await waitAtMost(this.#client, ended, stopMs, lost)
     if (callback.state !== 'returned' && !stopping.aborted) {
       const error = new WorkStuckError(stopMs, callback.isSignalTaken ? MOVES_ON : KEEPS_LEADERSHIP)
@@ -477,8 +491,29 @@ export class LeaderSelector implements AsyncDisposable {
       this.#reportFailure(error)
     }
     const { thrown } = await ended
-    if (callback.state === 'abandoned' && stopping.aborted) throw new WorkStuckError(stopMs)
     if (thrown && !isCausedByAbort(thrown.error, callback)) throw thrown.error
+    return callback.state === 'abandoned' ? { result } : undefined
+  }
+
+  /**
+   * Gives a callback whose lost leadership has moved on the rest of its time to stop, so that this
+   * process neither starts the next one beside it nor exits.
+   *
+   * @throws {WorkStuckError} if the selector was stopping already, and the callback does not return.
+   */
+  async #waitForAbandoned(
+    { stop }: Callback,
+    result: Promise<unknown>,
+    stopping: AbortSignal,
+  ): Promise<void> {
+    const wasStopping = stopping.aborted
+    const leftMs = (stop?.atMs ?? Number.NaN) + this.#stopTimeoutMs - this.#client.clock.now()
+    const returned = new AbortController()
+    const onReturn = () => returned.abort()
+    result.then(onReturn, onReturn)
+    const signal = AbortSignal.any([returned.signal, this.#released.signal])
+    if (leftMs > 0) await sleep(this.#client.clock, leftMs, signal)
+    if (wasStopping && !returned.signal.aborted) throw new WorkStuckError(this.#stopTimeoutMs)
   }
 
   async #resign(session: Session, leadership: Leadership, stopping: AbortSignal): Promise<void> {

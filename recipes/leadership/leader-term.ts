@@ -16,8 +16,8 @@ export class LeaderTerm {
    * Aborts when the leadership is lost (with a {@link LostError}) or, with `cancelled`, when the
    * selector stops or the callback throws.
    *
-   * A callback that has read this property has `stopTimeoutMs` to stop after the abort. The
-   * leadership then moves on, whether or not the callback has returned.
+   * After a loss, the next leader waits only 5 s, or `stopTimeoutMs`, for a callback that has read
+   * this property.
    */
   declare readonly signal: AbortSignal
   /**

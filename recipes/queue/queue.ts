@@ -621,8 +621,8 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
   /**
    * Closes this object's consumers and session. Running handlers can use the queue until they have
    * ended. Items that are still claimed then become ready again, and their attempts do not count.
-   * A handler may await this call, which then resolves without waiting for that handler. Later calls
-   * wait for the first one, and ignore their options.
+   * A handler may call it, as it may {@link Consumer.close}. Later calls wait for the first one, and
+   * ignore their options.
    *
    * It also waits for async listeners and pending calls, except those that wait for an item, a result
    * or room. Calls get the rest of `drainMs`, and at least 3 s.
@@ -634,7 +634,8 @@ export class Queue<Out = unknown, In = Out, Result = unknown> implements AsyncDi
     const drainMs = readDrainMs(this.#closed ? {} : options)
     // The consumers must not take these calls for those of a handler.
     this.#closed ??= runInCleanContext(() => this.#close(drainMs)).finally(this.#leaveOwner)
-    return waitForClosing(this, this.client, this.#closed, drainMs)
+    const listCallbacks = () => [...this.#consumers].flatMap(({ callbacks }) => callbacks)
+    return waitForClosing(this, this.client, this.#closed, listCallbacks)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

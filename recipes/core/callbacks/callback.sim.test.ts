@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { CoordinatorSimulation } from '../../../test/support/simulated-cluster/coordinator-simulation.js'
-import type { Coordinator, LeaderSelector } from '../../index.js'
+import { type Coordinator, LeaderSelector } from '../../index.js'
 import { waitForAbort } from '../retry/abort.js'
 
 let sim: CoordinatorSimulation
@@ -48,9 +48,9 @@ const afterLoss = (behavior: Behavior) =>
   ({ throws: 'own', hangs: 'pending' })[behavior as string] ?? 'lost'
 
 const EVENTS = {
-  'a time limit': (_, behavior) => ({
+  'a time limit': (kind, behavior) => ({
     aborts: about(0),
-    movesOn: about(stops(behavior) ? 1 : 5),
+    movesOn: about(stops(behavior) ? 1 : kind === 'leader' ? 25 : 5),
     call: 'deadline-exceeded',
   }),
   'a loss': (_, behavior) => ({ aborts: about(0), movesOn: [0, 5], call: afterLoss(behavior) }),
@@ -154,4 +154,74 @@ describe.each(Object.keys(EVENTS) as Event[])('in %s', (event) => {
     })
     expect(wrong).toEqual([])
   })
+})
+
+describe.each(['a coordinator', 'a selector'])('the leader of %s', (what) => {
+  /** Leads in batches of `batchMs`, and looks at its signal between them. */
+  async function lead(name: string, batchMs: number) {
+    const { app, sleep } = sim.createInstance(name)
+    const startsMs: number[] = []
+    const seen = { running: 0 }
+    const work: Work = async ({ signal }) => {
+      startsMs.push(sim.now)
+      seen.running++
+      await waitForAbort(signal)
+      await sleep(batchMs)
+      seen.running--
+    }
+    const isOwned = what === 'a coordinator'
+    const selector = isOwned ? app.lead('x', work) : new LeaderSelector(app.client, 'x')
+    if (!isOwned) selector.start(work)
+    await sim.run(500)
+    return { startsMs, seen, selector, close: () => (isOwned ? app : selector).close() }
+  }
+
+  async function revoke({ selector }: { selector: LeaderSelector }) {
+    const { key } = (await sim.settle(selector.leader()))!
+    const { client } = sim.worker('operator')
+    await sim.settle(client.lease.revoke(BigInt(`0x${key.split('/').at(-1)}`)))
+  }
+
+  test('finishes a long batch when it closes, before the next one starts', async () => {
+    const [a, b] = [await lead('a', 20_000), await lead('b', 0)]
+    const closed = a.close()
+    await sim.run(19_900)
+    expect(b.startsMs).toEqual([])
+    expect(await sim.time(closed)).toBeLessThan(1_000)
+    await sim.run(500)
+    expect([a.seen.running, b.startsMs.length, sim.logged]).toEqual([0, 1, []])
+  })
+
+  test.each([2_000, 7_000])('finishes it also if it closes %i ms after a loss', async (ms) => {
+    const a = await lead('a', 20_000)
+    await revoke(a)
+    await sim.run(ms)
+    await sim.settle(a.close())
+    expect(a.seen.running).toBe(0)
+  })
+
+  test.each([
+    [20_000, 20],
+    [900_000, 25],
+  ])('with a batch of %i ms starts again %i s after a loss', async (batchMs, seconds) => {
+    const a = await lead('a', batchMs)
+    await revoke(a)
+    await sim.until('the loss', () => !a.selector.leads)
+    const lostMs = sim.now
+    await sim.until('the second term', () => a.startsMs.length === 2, 40_000)
+    expect(Math.round((a.startsMs[1]! - lostMs) / 1_000)).toBe(seconds)
+  })
+})
+
+test('a leader can take locks for as long as closing waits for it', async () => {
+  const { app, sleep } = sim.createInstance('a')
+  let result: unknown
+  const selector = app.lead('x', async ({ signal }) => {
+    await waitForAbort(signal)
+    await sleep(15_000)
+    result = await app.lock('y', () => 'locked')
+  })
+  await sim.until('the leader', () => selector.leads)
+  await sim.settle(app.drain())
+  expect(result).toBe('locked')
 })

@@ -15,7 +15,10 @@
  * | the work is lost or cancelled | unlimited: the key stays while its lease survives (lease-drain.ts) |
  * | a time limit has passed, a later run replaces it, or its recipe closes | `stopMs` |
  * | its coordinator closes | the rest of its time limit, at whose end it abandons the callback |
- * | of any cause, and it is a leader that has taken its signal | at most `stopMs` |
+ * | the work is lost, and it is a leader that has taken its signal | `stopMs` |
+ * | its coordinator closes, and it is such a leader with a `stopMs` of its own | `stopMs` |
+ *
+ * These limits come later for a callback that has closed its own recipe; see own-close.ts.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -24,10 +27,14 @@ import { type Activity, readProperty, runInCleanContext } from '../../../client/
 import { reportLoss } from '../losses/loss-reports.js'
 import type { RetainingSession, Retention, Work } from '../session/retained-keys.js'
 import { type Caller, enterCaller, leaveCaller } from './context.js'
+import { type CloseCall, CloseCalls } from './own-close.js'
 import type { RunningWork } from './running-work.js'
 
 /** How long a callback has to return after its signal has aborted, in milliseconds. */
 export const STOP_TIMEOUT_MS = 5_000
+
+/** How long a coordinator or a leader selector may take to close by default, in milliseconds. */
+export const CLOSING_MS = 25_000
 
 /** Why the signal of a callback aborts. */
 export type StopCause = 'lost' | 'cancelled' | LimitCause
@@ -49,7 +56,7 @@ export interface CallbackTerms {
   /** Time limit, in milliseconds. Default: none. */
   readonly timeoutMs?: number | undefined
   /** Default: {@link STOP_TIMEOUT_MS}. */
-  readonly stopMs?: number
+  readonly stopMs?: number | undefined
   /** Runs the work of a timer, for a recipe that may have thousands of them due at once. */
   readonly defer?: (task: () => void) => void
   /** Called before the signal aborts, and again for each further cause. */
@@ -72,6 +79,8 @@ export class Callback implements Retention, Caller {
   stop: { readonly cause: StopCause; readonly error: Error; readonly atMs: number } | undefined
   /** Whether {@link signal} has been read since the start. */
   isSignalTaken = false
+  /** Set once the callback has called a `close()` that waits for it. */
+  closeCalls: CloseCalls | undefined
   readonly #session: RetainingSession
   readonly #terms: CallbackTerms
   readonly #leaveOwner: (() => void) | undefined
@@ -127,7 +136,8 @@ export class Callback implements Retention, Caller {
     this.#onEnd = onEnd
     // A listener that took the signal says nothing about the callback.
     this.isSignalTaken = false
-    if (Number.isFinite(timeoutMs)) this.#limitTimer = this.#after(timeoutMs, () => this.#timeOut())
+    if (Number.isFinite(timeoutMs))
+      this.#limitTimer = this.#after(timeoutMs, () => this.#postpone(() => this.#timeOut()))
     const enter = () => enterCaller(this, activity ? () => activity.run(call) : call)
     const { kind } = this.work
     const isBackground = kind === 'tick' || kind === 'item' || kind === 'leader'
@@ -167,6 +177,20 @@ export class Callback implements Retention, Caller {
       this.#limit(cause, stopMs)
     this.#terms.onStop?.(cause, error)
     this.#controller?.abort(error)
+  }
+
+  addCloseCall(call: CloseCall): void {
+    this.closeCalls ??= new CloseCalls(this.#session.client)
+    this.closeCalls.add(call)
+  }
+
+  /**
+   * Calls `stop` because the callback's time is up. A callback that may be awaiting `close()` first
+   * gets that call resolved, and then `moreMs` milliseconds to return, or 5 s if that is longer.
+   */
+  expire(stop: () => void, moreMs = 0): Promise<void> | void {
+    this.closeCalls?.markDue()
+    return this.#postpone(stop, moreMs)
   }
 
   /** Marks the span as failed. The first call counts. */
@@ -218,6 +242,12 @@ export class Callback implements Retention, Caller {
     return this.work.kind === 'leader' && this.isSignalTaken && this.#onEnd !== undefined
   }
 
+  #postpone(stop: () => void, moreMs = 0): Promise<void> | void {
+    if (this.closeCalls === undefined || !this.isRunning) return stop()
+    const stopIfRunning = () => void (this.isRunning && stop())
+    return this.closeCalls.postpone(stopIfRunning, Math.max(moreMs, STOP_TIMEOUT_MS))
+  }
+
   #timeOut(): void {
     if (!this.isRunning) return
     this.#hasTimedOut = true
@@ -233,12 +263,12 @@ export class Callback implements Retention, Caller {
     this.#isLimited = true
     if (!this.isRunning || this.#stopTimer !== undefined) return
     const isOwnerClosing = cause === 'closing' && this.#terms.owner?.hasReached('draining')
-    if (isOwnerClosing && !this.#isObeyingLeader) return
-    this.#stopTimer = this.#after(stopMs, () =>
+    if (isOwnerClosing && !(this.#isObeyingLeader && this.#terms.stopMs !== undefined)) return
+    const abandon = () =>
       cause === 'lost' || cause === 'cancelled'
         ? this.#finish('abandoned', {})
-        : this.reportOverdue(cause),
-    )
+        : this.reportOverdue(cause)
+    this.#stopTimer = this.#after(stopMs, () => this.expire(abandon))
   }
 
   #finish(state: 'returned' | 'abandoned', outcome: Outcome): void {
@@ -247,6 +277,7 @@ export class Callback implements Retention, Caller {
     this.state = state
     this.#limitTimer?.cancel()
     this.#stopTimer?.cancel()
+    void this.closeCalls?.end()
     if (this.#onEnd === undefined) return
     leaveCaller()
     if (state === 'abandoned') this.#leaveOwner?.()

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Keyspace } from '../../../client/index.js'
 import { isPromise } from '../checks/promises.js'
-import { withTimeLimit } from '../waiting/time-limit.js'
+import { type AwaitedCallback, CloseCall } from './own-close.js'
 
 /** A call of a callback or listener. Calls nest, as when a job takes a lock. */
 export interface Caller {
@@ -12,10 +12,9 @@ export interface Caller {
   readonly recipes: readonly object[]
   /** For a listener, the number of its pending calls to `close()`. */
   closeCount?: number
+  /** For a callback, records a call to `close()` that it may be awaiting. */
+  addCloseCall?(call: CloseCall): void
 }
-
-/** A callback that still runs this long after calling `close()` counts as awaiting that call. */
-const AWAITING_MS = 500
 
 const storage = new AsyncLocalStorage<readonly Caller[]>()
 let runningCount = 0
@@ -72,18 +71,20 @@ export function exemptCaller<T>(closing: Promise<T>): Promise<T> {
 
 /**
  * Returns the promise for a call to a recipe's `close()`. If the caller is one of the recipe's own
- * callbacks and keeps running, the promise resolves early, since closing waits for that callback.
+ * callbacks, the promise may resolve before that callback has ended; see own-close.ts.
  *
- * @param drainMs time after which closing aborts the callback, in milliseconds.
+ * @param listCallbacks returns the callbacks for which closing still waits.
  */
 export function waitForClosing(
   recipe: object,
   client: Keyspace,
   closing: Promise<void>,
-  drainMs: number,
+  listCallbacks: () => readonly AwaitedCallback[],
 ): Promise<void> {
-  const callers = listCallersOf(recipe)
-  if (callers.length === 0) return exemptCaller(closing)
-  const early = () => (callers.some(({ isRunning }) => isRunning) ? undefined : closing)
-  return withTimeLimit(client, closing, Math.min(AWAITING_MS, drainMs / 2), early)
+  const own = listCallersOf(recipe)
+  if (own.length === 0) return exemptCaller(closing)
+  const call = new CloseCall(client, closing, own, listCallbacks)
+  for (const caller of listCallers()) caller.addCloseCall?.(call)
+  // The program gets a promise of its own, so that Node reports it if unhandled.
+  return exemptCaller(call.promise).then()
 }

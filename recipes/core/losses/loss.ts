@@ -74,7 +74,7 @@ export const LOSS_CAUSES = {
   }),
   closing: (span, kind, isStandalone) => ({
     reason: `Its callback was still running ${span} after its signal had aborted, and closing could wait no longer.`,
-    remedy: `Make it return when its signal aborts, or raise ${kind === 'leader' ? 'stopTimeoutMs' : isStandalone ? 'drainMs' : 'closeTimeoutMs'}.`,
+    remedy: `Make it return when its signal aborts, or raise ${nameCloseLimit(kind, isStandalone)}.`,
   }),
   timeout: (span) => ({
     reason: `Its handler exceeded its time limit, and was still running after ${span}.`,
@@ -85,6 +85,11 @@ export const LOSS_CAUSES = {
     remedy: 'Make it return when its signal aborts, or choose another overlap.',
   }),
 } satisfies Record<string, (span: string, kind: string, isStandalone?: boolean) => LossExplanation>
+
+function nameCloseLimit(kind: string, isStandalone = false): string {
+  if (kind !== 'leader') return isStandalone ? 'drainMs' : 'closeTimeoutMs'
+  return isStandalone ? 'stopTimeoutMs' : 'stopTimeoutMs if it is set, and closeTimeoutMs'
+}
 
 /** Returns why the work was lost, and which option helps. */
 export function explainLoss({ cause, durationMs, kind, isStandalone }: Loss): LossExplanation {

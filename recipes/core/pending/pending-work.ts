@@ -9,7 +9,7 @@ import type { Keyspace } from '../../../client/index.js'
 import { LinkedList, nextTurn } from '../../../client/internal.js'
 import { callListener } from '../callbacks/context.js'
 import { CLOSE_TIMEOUT_MS } from '../session/closing.js'
-import { waitAtMost } from '../waiting/time-limit.js'
+import { CHECK_INTERVAL_MS, waitAtMost } from '../waiting/time-limit.js'
 
 /** A call of a recipe, or of one of its listeners. */
 export interface Task {
@@ -23,8 +23,6 @@ export interface Task {
 }
 
 const ROUNDS_MAX = 10
-/** Interval at which closing checks whether tasks have become exempt, in milliseconds. */
-const CHECK_INTERVAL_MS = 50
 /** How long an acquisition counts for a client that has no time limit, in milliseconds. */
 const ACQUISITION_MS = 5_000
 const LOGGED_NAMES_MAX = 10

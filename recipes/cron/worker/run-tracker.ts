@@ -108,18 +108,23 @@ export class RunTracker {
     this.#isClosing = true
   }
 
-  /** Aborts all runs. */
-  abortAll(): void {
+  list(): Run[] {
+    return [...this.#runs.values()].flatMap((runs) => [...runs.values()])
+  }
+
+  /** Aborts all runs. Those that have called `close()` get more time; see `Callback.expire`. */
+  async abortAll(moreMs: number): Promise<void> {
     const error = new ConclaveError('cancelled', 'The Cron was closed.')
-    this.#forEachRun((run) => run.stop('closing', error))
+    const stop = (run: Run) => run.stop('closing', error)
+    const callers = new Set(this.list().filter(({ callback }) => callback?.closeCalls))
+    this.#forEachRun((run) => callers.has(run) || stop(run))
+    await Promise.all([...callers].map((run) => run.callback!.expire(() => stop(run), moreMs)))
   }
 
   #forEachRun(action: (run: Run) => void): void {
-    let count = 0
-    for (const runs of this.#runs.values())
-      for (const run of runs.values())
-        if (++count <= IMMEDIATE_ABORTS_MAX) action(run)
-        else this.#deps.calls.add(() => action(run))
+    for (const [i, run] of this.list().entries())
+      if (i < IMMEDIATE_ABORTS_MAX) action(run)
+      else this.#deps.calls.add(() => action(run))
   }
 
   #start(run: Run): void {

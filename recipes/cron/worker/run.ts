@@ -81,6 +81,11 @@ export class Run {
     this.fencingToken = fencingToken
   }
 
+  /** Undefined if the handler has not been called. */
+  get callback(): Callback | undefined {
+    return this.#callback
+  }
+
   /** Whether the run has been told to stop, or its session is lost. */
   get isStopped(): boolean {
     return this.#stop !== undefined || !this.session.alive

@@ -19,7 +19,7 @@ import {
   runInCleanContext,
   sleep,
 } from '../../../client/internal.js'
-import { STOP_TIMEOUT_MS } from '../../core/callbacks/callback.js'
+import { type Callback, STOP_TIMEOUT_MS } from '../../core/callbacks/callback.js'
 import { CLOSE_TIMEOUT_MS, waitWithCloseTimeout } from '../../core/session/closing.js'
 import type { SessionOptions } from '../../core/session/options.js'
 import type { Session } from '../../core/session/session.js'
@@ -203,6 +203,11 @@ export class Worker {
         .catch((error) => reports.reportError(error))
   }
 
+  /** The calls of handlers that this node still tracks. */
+  get callbacks(): Callback[] {
+    return this.#runs.list().flatMap(({ callback }) => callback ?? [])
+  }
+
   /** Stops the worker; see `Cron.close`. Idempotent. */
   stop(drainMs: number): Promise<void> {
     this.#stopping ??= this.#stop(drainMs)
@@ -222,7 +227,7 @@ export class Worker {
     const leaving = waitWithCloseTimeout(this.#client, this.#registration.leave()).catch(() => {})
     await this.#waitUntilIdle(drainMs)
     if (this.#runs.activeCount > 0) {
-      this.#runs.abortAll()
+      await this.#runs.abortAll(drainMs)
       await this.#waitUntilIdle(STOP_TIMEOUT_MS + CLOSE_TIMEOUT_MS)
     }
     await leaving

@@ -17,10 +17,11 @@ import {
   computeBackoffMs,
   type Known,
   recipeTelemetry,
+  runInCleanContext,
   sleep,
   TypedEvents,
 } from '../../../client/internal.js'
-import { type Outcome, STOP_TIMEOUT_MS } from '../../core/callbacks/callback.js'
+import { type Callback, type Outcome, STOP_TIMEOUT_MS } from '../../core/callbacks/callback.js'
 import { waitForClosing } from '../../core/callbacks/context.js'
 import { checkHandler, checkInternalCall } from '../../core/checks/values.js'
 import { hasCode, LostError, NotHeldError } from '../../core/errors.js'
@@ -249,7 +250,8 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     const unlisten = claimer.sessions.failureReporter.addListener(listener)
     // Every item that waits at the gate adds a listener, and Node warns about more than ten.
     setMaxListeners(0, this.#closing.signal)
-    const onAbort = () => void this.close()
+    // A handler that aborts the signal does not await this call.
+    const onAbort = () => void runInCleanContext(() => this.close())
     this.#removeAbortListener = () => signal?.removeEventListener('abort', onAbort)
     if (signal?.aborted) this.#closing.abort()
     else signal?.addEventListener('abort', onAbort, { once: true })
@@ -299,6 +301,11 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     return this.#failureReporter.problem
   }
 
+  /** @internal The calls of the handler whose items are not settled yet. */
+  get callbacks(): Callback[] {
+    return [...this.#attempts].map(({ callback }) => callback)
+  }
+
   /** Number of items being processed. */
   get running(): number {
     return this.#running.size
@@ -311,7 +318,9 @@ export class Consumer<T = unknown> implements AsyncDisposable {
    * the cluster does not respond, it resolves 3 s after the last handler has ended. Later calls,
    * also after `signal` has aborted, return the same promise and ignore their options.
    *
-   * A handler may await this call, which then resolves without waiting for that handler.
+   * Called from a handler, it waits for the other handlers, and up to `drainMs` for that handler too.
+   * It then resolves without aborting that handler, which has `drainMs` again, and at least 5 s, to
+   * return. A handler may thus await this call, but that takes the whole `drainMs`.
    *
    * A warning is logged if items are returned, and another one names each item that closes have
    * interrupted 3 times or more.
@@ -321,7 +330,7 @@ export class Consumer<T = unknown> implements AsyncDisposable {
    */
   close(options: { readonly drainMs?: number } = {}): Promise<void> {
     this.#closed ??= this.#pending.finishAfter(readDrainMs(options), (ms) => this.#close(ms))
-    return waitForClosing(this, this.#client, this.#closed, options?.drainMs ?? DRAIN_MS)
+    return waitForClosing(this, this.#client, this.#closed, () => this.callbacks)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -331,8 +340,8 @@ export class Consumer<T = unknown> implements AsyncDisposable {
   async #close(drainMs: number): Promise<void> {
     this.#removeAbortListener()
     this.#closing.abort()
-    for (const { callback } of this.#attempts) callback.abandonIfReplaceable()
-    const timer = this.#client.clock.after(drainMs, () => this.#interruptHandlers(drainMs))
+    for (const callback of this.callbacks) callback.abandonIfReplaceable()
+    const timer = this.#client.clock.after(drainMs, () => this.#endDrain(drainMs))
     await this.ended
     await Promise.all([...this.#attempts].map(({ outcome }) => outcome))
     timer.cancel()
@@ -343,12 +352,20 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     this.#claimer.demand.consumers.delete(this.#hooks)
   }
 
-  #interruptHandlers(drainMs: number): void {
+  #endDrain(drainMs: number): void {
+    const others: HandlerAttempt<T>[] = []
+    for (const attempt of this.#attempts)
+      if (attempt.callback.closeCalls === undefined) others.push(attempt)
+      else void attempt.callback.expire(() => this.#interrupt([attempt], drainMs), drainMs)
+    this.#interrupt(others, drainMs)
+  }
+
+  #interrupt(attempts: readonly HandlerAttempt<T>[], drainMs: number): void {
     const { log } = this.#client
     const queue = this.#name
-    const claims = [...this.#attempts].map(({ delivery }) => delivery.claim)
+    const claims = attempts.map(({ delivery }) => delivery.claim)
     const held = claims.filter(({ state }) => state === 'held')
-    for (const attempt of this.#attempts) attempt.interrupt(drainMs > 0 ? STOP_TIMEOUT_MS : 0)
+    for (const attempt of attempts) attempt.interrupt(drainMs > 0 ? STOP_TIMEOUT_MS : 0)
     const option = this.#owner?.hasReached('draining') ? 'closeTimeoutMs' : 'drainMs'
     if (held.length > 0)
       log?.warn(
