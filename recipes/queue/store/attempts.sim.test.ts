@@ -131,7 +131,8 @@ describe('an orderly close spends no attempt', () => {
     await sim.settle(observer.queue.enqueue('x', { id: 'x' }))
     for (let deploy = 0; deploy < 3; deploy++) {
       const { queue } = sim.createUser(`v${deploy}`)
-      queue.consume(() => queue.close({ drainMs: 100 }).then(() => new Promise(() => {})))
+      await sim.settle(new Promise((started) => queue.consume(() => new Promise(started))))
+      void queue.close({ drainMs: 100 })
       await sim.run(6_000)
     }
     const cause = expect.stringMatching(/within 100 ms.*Raise drainMs/)

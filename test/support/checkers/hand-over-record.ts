@@ -43,7 +43,7 @@ export interface CallbackRecord {
   readonly output: string
   readonly startedMs: number
   readonly timesOutMs: number
-  /** Whether it is a leader that has taken its signal, and so has a time to stop after any abort. */
+  /** Whether it is a leader that has taken its signal, and so has a time to stop after a loss. */
   readonly isObeyingLeader: boolean
   abortedMs: number
   /** The last time at which it asked, and was told that it held the work. */

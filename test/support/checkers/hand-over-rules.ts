@@ -132,7 +132,9 @@ function findUnusedGrant(grant: Grant, { callbacks, holders, outages }: HandOver
 }
 
 /** Returns when the time to stop ends. */
-function findOverdueMs({ isObeyingLeader, timesOutMs, abortedMs }: Hold): number {
+function findOverdueMs({ holder, isObeyingLeader, timesOutMs, abortedMs }: Hold): number {
+  const { closing } = holder
+  if (isObeyingLeader && closing && abortedMs >= closing.fromMs) return closing.toMs
   // That time begins when the signal aborts.
   return (isObeyingLeader ? abortedMs : Math.max(timesOutMs, abortedMs)) + STOP_MS
 }
@@ -179,11 +181,16 @@ function findEarlyHandOver(
 ): string | undefined {
   const { holder, freedMs, endedMs, timesOutMs } = hold
   const closesMs = (holder.closing?.toMs ?? NEVER) - CLOSING_MS
+  // Only a loss limits the time of a leader, and closing does not.
+  const faults = [...listSilences(holder), ...outages]
+  const isOnlyClosing =
+    hold.abortedMs >= (holder.closing?.fromMs ?? NEVER) &&
+    !touchesAny(faults, hold.abortedMs - holder.ttlMs, freedMs)
   const keptUntilMs = Math.min(
     endedMs,
     holder.exitedMs,
     closesMs,
-    (hold.isObeyingLeader ? hold.abortedMs : timesOutMs) + STOP_MS,
+    (hold.isObeyingLeader && !isOnlyClosing ? hold.abortedMs : timesOutMs) + STOP_MS,
   )
   if (freedMs + ROUNDING_MS >= keptUntilMs) return undefined
   if (!hold.hasExpired) return 'was freed by a client while its callback ran'
