@@ -43,6 +43,8 @@ export interface KeepAliveListener {
   readonly blockedMsMax?: number | undefined
   /** @internal Whether to renew past the TTL, until a member reports that the lease is gone. */
   readonly ignoresExpiry?: boolean | undefined
+  /** @internal Upper bound on the time between two renewals, in milliseconds. Default: TTL / 3. */
+  readonly renewalMsMax?: number | undefined
   /** @internal Marks the pipeline's lease, which the thread renews if the client uses the thread. */
   readonly isPipeline?: boolean | undefined
 }
@@ -440,7 +442,8 @@ class Renewal implements KeepAlive {
       return sentAtMs + this.#renewalTimeoutMs + measureBlockedMs(this.#clock, sentAtMs)
     // While no stream is open, no request is scheduled. One is sent as soon as a stream opens.
     if (!this.#hub.canSend || this.#ttlMs === undefined) return Number.POSITIVE_INFINITY
-    return this.#confirmedSentAtMs + this.#ttlMs / 3
+    const { renewalMsMax = this.#ttlMs } = this.#listener
+    return this.#confirmedSentAtMs + Math.min(this.#ttlMs / 3, renewalMsMax)
   }
 
   /** Time limit for a response from the current endpoint, in milliseconds. */

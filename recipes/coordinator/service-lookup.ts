@@ -55,7 +55,7 @@ export class ServiceLookup {
   constructor(registry: Registry, options: DiscoveryOptions) {
     this.#registry = registry
     this.#options = options
-    this.#used = new HttpServices(registry, options, LOAD_MS)
+    this.#used = new HttpServices(registry, options, LOAD_MS, false)
   }
 
   /** See `Coordinator.instances`. */

@@ -48,13 +48,21 @@ export class HttpServices {
   readonly #registry: Registry
   readonly #options: ServiceOptions
   readonly #readyTimeoutMs: number
+  readonly #seesResponses: boolean
   readonly #entries = new Map<string, Entry>()
   /** Entries that were empty when they were last looked at, oldest first. */
   readonly #empty = new Set<Entry>()
   #sweepTimer: Timer | undefined
   #isClosed = false
 
-  constructor(registry: Registry, options: ServiceOptions, readyTimeoutMs: number) {
+  /** @param seesResponses false if the program sends the requests itself. */
+  constructor(
+    registry: Registry,
+    options: ServiceOptions,
+    readyTimeoutMs: number,
+    seesResponses = true,
+  ) {
+    this.#seesResponses = seesResponses
     this.#registry = registry
     this.#options = options
     this.#readyTimeoutMs = readyTimeoutMs
@@ -103,7 +111,7 @@ export class HttpServices {
   #open(name: string): Entry {
     if (this.#isClosed)
       throw new ConclaveError('closed', 'The dispatcher is closed. Create a new one.')
-    const service = this.#registry.service(name, this.#options)
+    const service = this.#registry.service(name, this.#options, this.#seesResponses)
     const usedAtMs = service.client.clock.now()
     const entry: Entry = { service, usedAtMs, waiting: 0, isExact: false }
     this.#entries.set(name, entry)

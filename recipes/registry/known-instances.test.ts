@@ -6,15 +6,19 @@ import fc from '../../test/support/fast-check.js'
 import { createInstance } from './instance.js'
 import { INSTANCE_RULE, type Presence } from './instance-rule.js'
 import { KnownInstances } from './known-instances.js'
+import { resolveProtection } from './protection.js'
 
 const PRESENCES = Object.keys(INSTANCE_RULE) as Presence[]
 
 const instance = (id: string, status: 'up' | 'draining' | 'down' = 'up', port = 1) =>
   createInstance({ name: 's', id, address: 'a', port, status }, () => 'x')
 
-function known(threshold: number | undefined, doubtMs = 1_000) {
+const protect = (protectThreshold: number | false) =>
+  resolveProtection({ protectThreshold, protectMs: 1_000 }, true)
+
+function known(threshold: number | false) {
   const events: string[] = []
-  const all = new KnownInstances({ threshold, doubtMs, silentMsMax: doubtMs }, (event, { id }) =>
+  const all = new KnownInstances(protect(threshold), (event, { id }) =>
     events.push(`${event} ${id}`),
   )
   return { all, events, ids: () => [...all.shown.keys()].sort().join('') }
@@ -71,12 +75,24 @@ describe('instances', () => {
     const { all, ids } = known(0.5)
     for (const id of ['a', 'b', 'c', 'd']) all.put(instance(id))
     all.remove('a', 0)
-    all.observe('a', 'answering')
+    all.explain('a', 'vanished', 'answering')
     expect(ids()).toBe('bcd')
     all.remove('b', 0)
     expect(ids()).toBe('cd')
-    all.observe('b', 'answering')
+    all.explain('b', 'vanished', 'answering')
     expect(ids()).toBe('abcd')
+  })
+
+  test('that were deleted bridge only the time until another one is registered', () => {
+    const { all, ids } = known(1)
+    all.put(instance('a'))
+    all.remove('a', 0)
+    all.explain('a', 'deleted', 'answering')
+    expect(ids()).toBe('a')
+    all.put(instance('b'))
+    expect(ids()).toBe('b')
+    all.remove('b', 0)
+    expect(ids()).toBe('b')
   })
 
   test('that are registered but have ended count as down while others are left', () => {
@@ -95,7 +111,7 @@ describe('instances', () => {
   })
 
   test('are not kept without a threshold', () => {
-    const { all, ids } = known(undefined)
+    const { all, ids } = known(false)
     all.put(instance('a'))
     all.remove('a', 0)
     expect(ids()).toBe('')
@@ -107,19 +123,17 @@ test('events match the instances that are shown, which include all stored ones',
     fc.record({ put: fc.nat(5), status: fc.constantFrom('up', 'draining', 'down') }),
     fc.record({ remove: fc.nat(5) }),
     fc.record({ observe: fc.nat(5), presence: fc.constantFrom(...PRESENCES) }),
+    fc.record({ explain: fc.nat(5), listing: fc.constantFrom('vanished', 'deleted') }),
     fc.record({ wait: fc.nat(800) }),
   )
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(0, 0.3, 1), (steps, share) => {
       const view = new Set<string>()
-      const all = new KnownInstances(
-        { threshold: share, doubtMs: 1_000, silentMsMax: 1_000 },
-        (event, { id }) => {
-          expect(view.has(id)).toBe(event !== 'up')
-          if (event === 'down') view.delete(id)
-          else view.add(id)
-        },
-      )
+      const all = new KnownInstances(protect(share), (event, { id }) => {
+        expect(view.has(id)).toBe(event !== 'up')
+        if (event === 'down') view.delete(id)
+        else view.add(id)
+      })
       const stored = new Set<string>()
       let nowMs = 0
       for (const one of steps) {
@@ -130,6 +144,7 @@ test('events match the instances that are shown, which include all stored ones',
           stored.delete(String(one.remove))
           all.remove(String(one.remove), nowMs)
         } else if ('observe' in one) all.observe(String(one.observe), one.presence)
+        else if ('explain' in one) all.explain(String(one.explain), one.listing, 'answering')
         else {
           nowMs += one.wait
           all.expire(nowMs)

@@ -5,44 +5,12 @@
  * registered. Each change costs the same, unless it starts or ends the use of a whole group.
  */
 
-import { checkNotNegative, describeValue, invalidArgument } from '../../client/internal.js'
 import { type Instance, isSameInstance } from './instance.js'
-import { INSTANCE_RULE, type Listing, type Presence, type Use } from './instance-rule.js'
-import type { ServiceOptions } from './service-options.js'
+import { findUse, type Listing, type Presence, type Use } from './instance-rule.js'
+import type { Protection } from './protection.js'
 
 /** How the set of shown instances changed: an instance appeared, changed or disappeared. */
 export type InstanceEvent = 'up' | 'change' | 'down'
-
-/** When to show instances that have vanished from the store. */
-export interface Protection {
-  /** See {@link Use}. Undefined forgets vanished instances at once. */
-  readonly threshold: number | undefined
-  /** How long a vanished instance is kept, in milliseconds. */
-  readonly doubtMs: number
-  /** The same, counted from its last answer. */
-  readonly silentMsMax: number
-}
-
-/**
- * @param canProbe whether the client can tell live instances from dead ones.
- * @throws {ConclaveError} `invalid-argument`.
- */
-export function resolveProtection(
-  { protectThreshold, protectMs }: Pick<ServiceOptions, 'protectThreshold' | 'protectMs'>,
-  canProbe: boolean,
-): Protection {
-  const threshold = protectThreshold === undefined ? (canProbe ? 0.5 : 0) : protectThreshold
-  if (threshold !== false && !(threshold >= 0 && threshold <= 1))
-    throw invalidArgument(
-      `protectThreshold must be false or a number from 0 to 1, not ${describeValue(threshold)}.`,
-    )
-  if (protectMs !== undefined) checkNotNegative(protectMs, 'protectMs')
-  return {
-    threshold: threshold === false ? undefined : threshold,
-    doubtMs: protectMs ?? (canProbe ? 3_600_000 : 60_000),
-    silentMsMax: protectMs ?? 60_000,
-  }
-}
 
 /** What the store and the caller know about an instance. */
 export interface KnownInstance {
@@ -60,13 +28,18 @@ export class KnownInstances {
   readonly protection: Protection
   readonly #emit: (event: InstanceEvent, instance: Instance) => void
   readonly #all = new Map<string, KnownInstance>()
-  /** When each vanished instance expires. All are kept for the same time, so this is in order. */
-  readonly #expiries = new Map<string, number>()
+  /** When each instance left the store, and when it expires. The first expires first. */
+  readonly #expiries = new Map<string, { readonly sinceMs: number; readonly untilMs: number }>()
   readonly #shown = new Map<string, Instance>()
   #alwaysCount = 0
   readonly #groups = { protected: new Set<string>(), 'last-resort': new Set<string>() }
   /** The group that gets requests although its instances are in doubt. */
   #usedGroup: 'protected' | 'last-resort' | undefined
+  /** The vanished instances that are protected, or would be if they answered. */
+  readonly #candidates = new Set<string>()
+  #areCandidatesWanted = false
+  /** A deleted instance only bridges the time until another one is registered. */
+  readonly #deleted = new Set<string>()
 
   constructor(protection: Protection, emit: (event: InstanceEvent, instance: Instance) => void) {
     this.protection = protection
@@ -76,6 +49,11 @@ export class KnownInstances {
   /** Whether instances get requests although they are in doubt. */
   get isProtecting(): boolean {
     return this.#usedGroup !== undefined
+  }
+
+  /** Whether any instance is registered, `up` and not in doubt. */
+  get hasSureInstances(): boolean {
+    return this.#alwaysCount > 0
   }
 
   /** All instances that are shown, by id. */
@@ -88,9 +66,14 @@ export class KnownInstances {
     return [...this.#all.keys()].filter((id) => !this.#expiries.has(id))
   }
 
+  /** Ids of the instances that are no longer stored. */
+  get unregisteredIds(): readonly string[] {
+    return [...this.#expiries.keys()]
+  }
+
   /** When the next vanished instance expires; undefined if there is none. */
   get nextExpiryMs(): number | undefined {
-    return this.#expiries.values().next().value
+    return this.#expiries.values().next().value?.untilMs
   }
 
   find(id: string): KnownInstance | undefined {
@@ -107,6 +90,11 @@ export class KnownInstances {
     return this.#usedGroup !== undefined && this.#groups[this.#usedGroup].has(id)
   }
 
+  /** Whether an instance that is in doubt gets requests, or would if it answered. */
+  isWanted(id: string): boolean {
+    return this.isProtected(id) || (this.#areCandidatesWanted && this.#candidates.has(id))
+  }
+
   /** Adds or updates a stored instance. A change of its key shows that its process is alive. */
   put(instance: Instance, lease = 0n): void {
     const stored = this.findStored(instance.id)
@@ -119,10 +107,28 @@ export class KnownInstances {
   remove(id: string, nowMs: number): void {
     const known = this.find(id)
     if (known?.listing !== 'registered') return
-    const { threshold, doubtMs } = this.protection
-    const hasVanished = known.instance.status === 'up' && threshold !== undefined
-    if (hasVanished) this.#expiries.set(id, nowMs + doubtMs)
-    this.#set(id, hasVanished ? { ...known, listing: 'vanished' } : undefined, hasVanished)
+    const { threshold, silentMsMax } = this.protection
+    const isKept = known.instance.status === 'up' && threshold !== undefined
+    if (isKept) this.#expiries.set(id, { sinceMs: nowMs, untilMs: nowMs + silentMsMax })
+    this.#set(id, isKept ? { ...known, listing: 'missing' } : undefined, isKept)
+  }
+
+  /** Records why an instance is missing. */
+  explain(id: string, listing: 'vanished' | 'deleted', presence: Presence): void {
+    const known = this.find(id)
+    // Instances may have left properly since, which must not bring back a last resort.
+    const mayStart = listing === 'vanished' && presence === 'answering'
+    if (known?.listing === 'missing') this.#set(id, { ...known, listing, presence }, mayStart)
+  }
+
+  /** Keeps a vanished instance longer, after a sign of life. */
+  extend(id: string, nowMs: number): void {
+    if (this.find(id)?.listing !== 'vanished') return
+    const { sinceMs } = this.#expiries.get(id)!
+    const untilMs = nowMs + this.protection.silentMsMax
+    if (untilMs > sinceMs + this.protection.doubtMs) return
+    this.#expiries.delete(id)
+    this.#expiries.set(id, { sinceMs, untilMs })
   }
 
   /** Records what the caller has found out about an instance. */
@@ -143,10 +149,10 @@ export class KnownInstances {
       if (isSame || (includesStored && accepts(known.instance)))
         this.#set(id, known, other.isProtecting)
     }
-    for (const [id, untilMs] of other.#expiries) {
+    for (const [id, expiry] of other.#expiries) {
       const known = other.find(id)!
       if (this.#all.has(id) || !accepts(known.instance)) continue
-      this.#expiries.set(id, untilMs)
+      this.#expiries.set(id, expiry)
       this.#set(id, known, other.isProtecting)
     }
   }
@@ -158,7 +164,7 @@ export class KnownInstances {
 
   /** Forgets the vanished instances that have expired. */
   expire(nowMs: number): void {
-    for (const [id, untilMs] of this.#expiries) {
+    for (const [id, { untilMs }] of this.#expiries) {
       if (untilMs > nowMs) break
       this.withdraw(id)
     }
@@ -169,16 +175,20 @@ export class KnownInstances {
    *   shows that the store works, so it does not bring back those that crashed earlier.
    */
   #set(id: string, known: KnownInstance | undefined, mayStart = false): void {
-    const [before, use] = [findUse(this.find(id)), findUse(known)]
-    const isVanished = known?.listing === 'vanished'
-    if (known === undefined || (isVanished && use === 'never')) this.#all.delete(id)
-    else this.#all.set(id, known)
-    if (!isVanished || use === 'never') this.#expiries.delete(id)
+    const [before, use] = [getUse(this.find(id)), getUse(known)]
+    const listing = known?.listing === 'registered' || use !== 'never' ? known?.listing : undefined
+    if (listing === undefined) this.#all.delete(id)
+    else this.#all.set(id, known!)
+    if (listing === undefined || listing === 'registered') this.#expiries.delete(id)
+    this.#deleted[listing === 'deleted' ? 'add' : 'delete'](id)
+    this.#candidates[listing === 'vanished' && known!.presence !== 'failing' ? 'add' : 'delete'](id)
     this.#alwaysCount += Number(use === 'always') - Number(before === 'always')
     if (before === 'protected' || before === 'last-resort') this.#groups[before].delete(id)
     if (use === 'protected' || use === 'last-resort') this.#groups[use].add(id)
     const previous = this.#usedGroup
     if (mayStart || previous !== undefined) this.#usedGroup = this.#chooseGroup()
+    const wereWanted = this.#areCandidatesWanted
+    this.#areCandidatesWanted = this.#isWithinThreshold(this.#candidates.size)
     // Instances appear before others disappear, so that listeners see no empty service in between.
     const isShown = use === 'always' || this.isProtected(id)
     if (isShown) this.#update(id)
@@ -186,13 +196,28 @@ export class KnownInstances {
       for (const group of [this.#usedGroup, previous])
         for (const other of group ? this.#groups[group] : []) this.#update(other)
     if (!isShown) this.#update(id)
+    if (wereWanted !== this.#areCandidatesWanted)
+      for (const other of this.#candidates) this.onChange(other)
+    if (this.hasSureInstances && this.#deleted.size > 0) this.#forgetDeleted()
+  }
+
+  #forgetDeleted(): void {
+    const ids = [...this.#deleted]
+    this.#deleted.clear()
+    for (const id of ids) this.withdraw(id)
+  }
+
+  #isWithinThreshold(vanishedCount: number): boolean {
+    const { threshold = 0 } = this.protection
+    return this.#alwaysCount <= threshold * (this.#alwaysCount + vanishedCount)
   }
 
   #chooseGroup(): 'protected' | 'last-resort' | undefined {
-    const [sure, answering] = [this.#alwaysCount, this.#groups.protected.size]
-    const { threshold = 0 } = this.protection
-    if (answering > 0) return sure <= threshold * (sure + answering) ? 'protected' : undefined
-    return sure === 0 && this.#groups['last-resort'].size > 0 ? 'last-resort' : undefined
+    const answering = this.#groups.protected.size
+    if (answering > 0) return this.#isWithinThreshold(answering) ? 'protected' : undefined
+    return !this.hasSureInstances && this.#groups['last-resort'].size > 0
+      ? 'last-resort'
+      : undefined
   }
 
   #update(id: string): void {
@@ -209,13 +234,13 @@ export class KnownInstances {
   #chooseShown(id: string): Instance | undefined {
     const known = this.find(id)
     if (known === undefined) return undefined
-    const isUsed = (findUse(known) ?? 'always') === 'always' || this.isProtected(id)
+    const isUsed = (getUse(known) ?? 'always') === 'always' || this.isProtected(id)
     if (isUsed) return known.instance
     return known.listing === 'registered' ? { ...known.instance, status: 'down' } : undefined
   }
 }
 
 /** Returns undefined for an instance that is not `up`. */
-function findUse(known: KnownInstance | undefined): Use | undefined {
-  return known?.instance.status === 'up' ? INSTANCE_RULE[known.presence][known.listing] : undefined
+function getUse(known: KnownInstance | undefined): Use | undefined {
+  return known?.instance.status === 'up' ? findUse(known.listing, known.presence) : undefined
 }

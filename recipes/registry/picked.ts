@@ -6,6 +6,7 @@ import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { BalancerTarget } from './balancer-target.js'
 import { hostPort, type Instance } from './instance.js'
+import type { Outcome } from './presence/call-evidence.js'
 import type { ResponseHistory } from './response-history.js'
 
 /** Receives the results of requests to picked instances. */
@@ -16,6 +17,8 @@ export interface PickListener {
   onTargetChange(target: BalancerTarget): void
   /** Called when an instance accepts no connection. */
   onRefusal(instance: Instance, hasResponded: boolean): void
+  /** See `CallEvidence.begin`. */
+  begin(instance: Instance): ((outcome: Outcome) => void) | undefined
   /** Whether another instance may be ejected, according to the option `shareMax`. */
   canEject(): boolean
 }
@@ -37,6 +40,7 @@ export class PickedInstance implements Disposable {
   readonly #epoch: number
   readonly #startedAtMs: number
   readonly #responseCountAtStart: number
+  readonly #report: ((outcome: Outcome) => void) | undefined
   #hasEnded = false
 
   /** @internal */
@@ -48,6 +52,7 @@ export class PickedInstance implements Disposable {
     this.#startedAtMs = listener.clock.now()
     this.#responseCountAtStart = listener.responses.count
     this.#epoch = target.ejection.recordStart(this.#startedAtMs)
+    this.#report = listener.begin(target.instance)
     target.pendingRequests++
     listener.onTargetChange(target)
   }
@@ -55,6 +60,11 @@ export class PickedInstance implements Disposable {
   /** `host:port` of the instance, with brackets around an IPv6 address. */
   get hostPort(): string {
     return hostPort(this.instance)
+  }
+
+  /** @internal Reports what a response says about the instance, more exactly than {@link done} can. */
+  report(outcome: Outcome): void {
+    this.#report?.(outcome)
   }
 
   /**
@@ -88,6 +98,7 @@ export class PickedInstance implements Disposable {
     this.#listener.onTargetChange(this.#target)
     if (hasFailed && isRefusal(error))
       this.#listener.onRefusal(this.instance, this.#target.lastResponseNumber > 0)
+    this.report(hasFailed ? 'failure' : 'answer')
   }
 
   /**
@@ -96,6 +107,7 @@ export class PickedInstance implements Disposable {
    */
   [Symbol.dispose](): void {
     if (!this.#end()) return
+    this.report('none')
     this.#target.ejection.recordAbort(this.#epoch)
     this.#listener.onTargetChange(this.#target)
   }

@@ -26,6 +26,7 @@ import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { findAddressProblem } from './address.js'
 import { checkDrainOptions, type DrainOptions, waitUntilIdle } from './drain.js'
 import type { Instance, NewInstance } from './instance.js'
+import { RENEWAL_MS_MAX } from './presence/lease-renewal.js'
 import { SharedChecks } from './presence/shared-checks.js'
 import { Registration } from './registration.js'
 import { Service } from './service.js'
@@ -108,11 +109,11 @@ export class Registry implements AsyncDisposable {
     this.#coordinator = coordinator
     this.checks = new SharedChecks(client, prefix)
     // A registration shows that the process serves, which a blocked one does not.
-    this.#sessions = new SessionSource(client, {
-      ttlSeconds,
-      blockedMsMax: 0,
-      ...defaultToExit(options),
-    })
+    this.#sessions = new SessionSource(
+      client,
+      { ttlSeconds, blockedMsMax: 0, ...defaultToExit(options) },
+      { renewalMsMax: RENEWAL_MS_MAX },
+    )
   }
 
   /**
@@ -168,12 +169,17 @@ export class Registry implements AsyncDisposable {
    *
    * @throws {ConclaveError} `invalid-argument`, `closed`.
    */
-  service(name: string, options: ServiceOptions = {}): Service {
+  service(
+    name: string,
+    options: ServiceOptions = {},
+    /** @internal */ seesResponses = false,
+  ): Service {
     this.#checkOpen()
     checkSegment(name, 'name')
     const isSibling = (one: ServiceView) => one.name === name && one.knownInstances.shown.size > 0
     const sibling = this.#coordinator && [...this.#views].find(isSibling)
-    const view = new ServiceView(this.checks, `${this.prefix}/${name}/`, name, options, sibling)
+    const prefix = `${this.prefix}/${name}/`
+    const view = new ServiceView(this.checks, prefix, name, options, seesResponses, sibling)
     this.#views.add(view)
     view.closeListeners.add(() => this.#views.delete(view))
     return new Service(view)
@@ -221,6 +227,7 @@ export class Registry implements AsyncDisposable {
 
   async #close(): Promise<void> {
     for (const view of this.#views) view.close()
+    this.checks.close()
     const closing = Promise.allSettled(this.registrations.map((one) => one.close()))
     await waitWithCloseTimeout(this.client, closing)
     await this.#sessions.close()

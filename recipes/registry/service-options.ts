@@ -14,19 +14,19 @@ export interface ServiceOptions extends BalancerOptions {
    */
   readonly accepts?: (instance: Instance) => boolean
   /**
-   * Vanished instances that still answer get requests while at most this share of the instances is
-   * registered, from 0 to 1. False forgets them at once. Default: 0.5.
+   * Vanished instances get requests while at most this share of the instances is registered, from 0
+   * to 1. False forgets them at once. Default: 0.5 for HTTP and gRPC clients, otherwise 0.
    *
-   * An instance has vanished if its key was deleted while it was `up`. Some instances are not
-   * probed, and so are only a last resort: those whose `protocol` names UDP or QUIC, those at a
-   * host name with port 80 or 443, which may be an ingress, and any beyond 1,000 at a time.
+   * An instance has vanished if its lease ended while it was `up`. With 0, it is only a last resort.
+   * That is also the default for instances that are not probed: standbys, those at a host name with
+   * port 80 or 443, which may be an ingress, and any beyond 1,000 at a time.
    */
   readonly protectThreshold?: number | false
   /**
-   * How long vanished instances are kept, in milliseconds. Default: an hour, but at most a minute
-   * without an answer.
+   * How long vanished instances are kept, in milliseconds. Default: a minute, and up to an hour while
+   * they serve.
    *
-   * The option sets both times. No instance expires while the store cannot be reached.
+   * No instance expires while the store cannot be reached.
    */
   readonly protectMs?: number
   /**

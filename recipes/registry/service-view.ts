@@ -37,14 +37,10 @@ import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { Balancer } from './balancer.js'
 import type { Instance } from './instance.js'
 import { readInstance } from './instance-format.js'
-import {
-  type InstanceEvent,
-  type KnownInstance,
-  KnownInstances,
-  resolveProtection,
-} from './known-instances.js'
+import { type InstanceEvent, type KnownInstance, KnownInstances } from './known-instances.js'
 import { InstanceChecks } from './presence/instance-checks.js'
 import type { SharedChecks } from './presence/shared-checks.js'
+import { resolveProtection } from './protection.js'
 import {
   SERVICE_EVENTS,
   SERVICE_NAMES,
@@ -72,7 +68,7 @@ export class ServiceView {
   readonly events: TypedEvents<ServiceEvents>
   /** Called when the view closes. */
   readonly closeListeners = new Set<() => void>()
-  readonly #checks: InstanceChecks
+  readonly checks: InstanceChecks
   readonly #prefix: string
   readonly #keysMax: number
   readonly #accepts: (instance: Instance) => boolean
@@ -95,7 +91,8 @@ export class ServiceView {
   #expiryTimer: Timer | undefined
 
   /**
-   * @param sibling a loaded view of the same service, with the same protection.
+   * @param seesResponses see `Protection`.
+   * @param sibling a loaded view of the same service, with the same options.
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(
@@ -103,12 +100,13 @@ export class ServiceView {
     prefix: string,
     name: string,
     options: ServiceOptions,
+    seesResponses: boolean,
     sibling?: ServiceView,
   ) {
     checkOptionNames(options, SERVICE_NAMES)
     const { client } = shared
     const { instancesMax = 100_000, blockedMsMax = 60_000 } = options
-    const protection = resolveProtection(options, shared.dial !== undefined)
+    const protection = resolveProtection(options, seesResponses)
     checkNotNegative(blockedMsMax, 'blockedMsMax')
     checkOptionalFunction(options.accepts, 'accepts')
     checkInteger(instancesMax, 'instancesMax', 1)
@@ -136,11 +134,12 @@ export class ServiceView {
     this.balancer = new Balancer(client, `the service '${name}'`, options)
     this.balancer.onRefusal = this.reportRefusal.bind(this)
     this.#cache = this.#openCache()
-    this.#checks = new InstanceChecks(shared, this.knownInstances, {
+    this.checks = new InstanceChecks(shared, this.knownInstances, {
       name,
       onResult: () => this.#emitPendingEvents(),
       isConnected: () => this.#isConnected,
     })
+    this.balancer.evidence = this.checks.evidence
     if (sibling !== undefined)
       this.#siblingStart = new Promise((resolve) => {
         const start = () => this.#startFromSibling(resolve)
@@ -177,7 +176,7 @@ export class ServiceView {
 
   /** Records that an instance accepts no connection. */
   reportRefusal(instance: Instance, hasResponded = true): void {
-    if (!this.#isClosed) this.#checks.reportRefusal(instance, hasResponded)
+    if (!this.#isClosed) this.checks.reportRefusal(instance, hasResponded)
   }
 
   /** Closes the view. Idempotent. */
@@ -188,7 +187,7 @@ export class ServiceView {
     this.#sibling?.timer.cancel()
     this.#restartTimer?.cancel()
     this.#expiryTimer?.cancel()
-    this.#checks.close()
+    this.checks.close()
     this.#cache.close()
     for (const listener of this.closeListeners) listener()
   }
@@ -315,7 +314,7 @@ export class ServiceView {
   #handleDisconnect(error: ConclaveError): void {
     if (!this.#isConnected) return
     this.#isConnected = false
-    this.#checks.followConnection()
+    this.checks.followConnection()
     this.#disconnectedAtMs = this.client.clock.now()
     this.#expiryTimer?.cancel()
     this.#expiryTimer = undefined
@@ -326,7 +325,7 @@ export class ServiceView {
   #handleReconnect(): void {
     if (this.#isConnected) return
     this.#isConnected = true
-    this.#checks.followConnection()
+    this.checks.followConnection()
     this.#failureReporter.reportRecovery()
     this.#scheduleExpiry()
     this.events.emit('reconnected', { afterMs: this.client.clock.now() - this.#disconnectedAtMs })

@@ -11,10 +11,12 @@ import {
 import { getSharedCopy } from '../core/cached-values.js'
 import { checkNotEmpty } from '../core/checks/names.js'
 import { checkInternalCall } from '../core/checks/values.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { PICK_NAMES, type PickOptions } from './balancer.js'
 import { hasSameAddress, type Instance } from './instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'
+import type { CallEvidence } from './presence/call-evidence.js'
 import type { ServiceEvents } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
@@ -87,6 +89,16 @@ export class Service implements AsyncDisposable {
   mayUse(instance: Instance): boolean {
     const shown = this.#view.knownInstances.shown.get(instance.id)
     return shown !== undefined && shown.status !== 'down' && hasSameAddress(shown, instance)
+  }
+
+  /** @internal Takes the outcomes of requests that another balancer has picked instances for. */
+  get evidence(): CallEvidence {
+    return this.#view.checks.evidence
+  }
+
+  /** @internal Set while no instance can be picked, but one may return in a moment. Never rejects. */
+  get pendingReturn(): Promise<unknown> | undefined {
+    return this.#view.balancer.size === 0 ? this.#view.checks.pendingReturn : undefined
   }
 
   /** @internal The option of that name. */
@@ -163,6 +175,9 @@ export class Service implements AsyncDisposable {
     checkOptionNames(options, USING_NAMES)
     const { signal, timeoutMs, ...picking } = options
     await this.ready(withClientTimeout(this.client, { signal, timeoutMs }))
+    const { pendingReturn } = this
+    if (pendingReturn)
+      await (signal ? waitAtMost(this.client, pendingReturn, 0, signal) : pendingReturn)
     const picked = this.pick(picking)
     try {
       const result = await work(picked.instance)

@@ -76,7 +76,7 @@ export function addExportFlags(services: Command): void {
     .addOption(
       durationFlag(
         'protect',
-        'Time to keep vanished instances (default: 1h, or 1m without an answer)',
+        'Time to keep the last instances of a service after they have vanished (default: 1m)',
       ).default(undefined),
     )
 }

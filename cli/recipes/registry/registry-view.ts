@@ -70,7 +70,7 @@ export class RegistryView {
     this.prefix = `${prefix}/`
     this.#shared = new SharedChecks(client, prefix)
     const options = protectMs === undefined ? {} : { protectMs }
-    this.#protection = resolveProtection(options, this.#shared.dial !== undefined)
+    this.#protection = resolveProtection(options, false)
     this.#protectMs = this.#protection.silentMsMax
   }
 
@@ -87,6 +87,7 @@ export class RegistryView {
       await Promise.all([following, this.#expireInstances(signal)])
     } finally {
       for (const { checks } of this.#services.values()) checks.close()
+      this.#shared.close()
     }
   }
 

@@ -33,6 +33,8 @@ const TRANSIENT_FAILURE = 2
 
 /** Statuses that count as failures of the instance. */
 const FAILURE_STATUSES: readonly status[] = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED]
+/** Statuses that grpc-js makes of a proxy's other error pages. */
+const UNCLEAR_STATUSES: readonly status[] = [status.UNIMPLEMENTED, status.UNKNOWN, status.INTERNAL]
 
 /**
  * How long the first calls wait for the other instances once one is connected, in milliseconds.
@@ -130,6 +132,7 @@ class Connections {
   #lastError = 'none'
   #state: connectivityState | undefined
   #warmUpTimer: Timer | undefined
+  #isClosed = false
 
   constructor(
     service: Service,
@@ -141,12 +144,14 @@ class Connections {
     this.#helper = helper
     this.#channelOptions = channelOptions
     this.#balancer = new Balancer(service.client, `the service '${service.name}'`, options)
+    this.#balancer.evidence = service.evidence
     for (const instance of service.instances()) this.#put(instance)
     service.on('up', this.#onPut).on('change', this.#onPut).on('down', this.#onDown)
     this.#reportState()
   }
 
   close(): void {
+    this.#isClosed = true
     this.#warmUpTimer?.cancel()
     this.#service.off('up', this.#onPut).off('change', this.#onPut).off('down', this.#onDown)
     for (const id of this.#byId.keys()) this.#remove(id)
@@ -224,10 +229,14 @@ class Connections {
   }
 
   #reportState(): void {
+    if (this.#isClosed) return
+    const { pendingReturn } = this.#service
+    void pendingReturn?.then(() => this.#reportState())
     const isWarmingUp = this.#connecting.size > 0 && this.#state !== connectivityState.READY
     if (isWarmingUp) this.#setState(connectivityState.CONNECTING)
     else if (this.#balancer.size > 0) this.#setState(connectivityState.READY)
-    else if (this.#connecting.size > 0) this.#setState(connectivityState.CONNECTING)
+    else if (this.#connecting.size > 0 || pendingReturn)
+      this.#setState(connectivityState.CONNECTING)
     else this.#setState(connectivityState.TRANSIENT_FAILURE)
     if (!isWarmingUp || this.#balancer.size === 0) return
     this.#warmUpTimer ??= this.#service.client.clock.after(WARM_UP_MS, () => {
@@ -258,6 +267,7 @@ class Connections {
       return { ...none, pickResultType: QUEUE }
     const picked = this.#balancer.pick()
     const onCallEnded = (code: status): void => {
+      if (UNCLEAR_STATUSES.includes(code)) picked.report('unclear')
       if (code === status.CANCELLED) picked[Symbol.dispose]()
       else picked.done(FAILURE_STATUSES.includes(code) ? status[code] : undefined)
     }

@@ -78,20 +78,23 @@ export class ServicePool {
     this.options = withProtocols(options, ['grpc', 'grpcs'])
   }
 
-  acquire(name: string): Service {
-    let entry = this.#views.get(name)
+  /** @param hasOwnPolicy whether a policy of grpc-js picks the instances, which reports no outcomes. */
+  acquire(name: string, hasOwnPolicy: boolean): Service {
+    const key = `${name}/${hasOwnPolicy}`
+    let entry = this.#views.get(key)
     if (entry === undefined) {
-      entry = { service: this.registry.service(name, this.options), users: 0 }
-      this.#views.set(name, entry)
+      entry = { service: this.registry.service(name, this.options, !hasOwnPolicy), users: 0 }
+      this.#views.set(key, entry)
     }
     entry.users++
     return entry.service
   }
 
-  release(name: string): void {
-    const entry = this.#views.get(name)
+  release(name: string, hasOwnPolicy: boolean): void {
+    const key = `${name}/${hasOwnPolicy}`
+    const entry = this.#views.get(key)
     if (entry === undefined || --entry.users > 0) return
-    this.#views.delete(name)
+    this.#views.delete(key)
     entry.service.close()
   }
 
@@ -150,7 +153,7 @@ export class RegistryResolver {
       return
     }
     try {
-      this.#service = servicePool.acquire(this.#target.path)
+      this.#service = servicePool.acquire(this.#target.path, this.#hasOwnPolicy)
     } catch (error) {
       queueMicrotask(() => this.#reportError(messageOf(error)))
       return
@@ -178,7 +181,7 @@ export class RegistryResolver {
     this.#reportTimer = undefined
     this.#service = undefined
     this.#reportedEndpoints = undefined
-    this.#servicePool?.release(this.#target.path)
+    this.#servicePool?.release(this.#target.path, this.#hasOwnPolicy)
   }
 
   /** Reports a change later. The registry's policy needs no report: it follows the view. */

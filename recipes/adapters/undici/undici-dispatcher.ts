@@ -22,6 +22,7 @@ import {
 import { checkSynchronous } from '../../core/checks/promises.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
 import { HttpServices, type RequestedName } from '../../registry/http-services.js'
+import { classifyStatus } from '../../registry/presence/call-evidence.js'
 import type { Registry } from '../../registry/registry.js'
 import {
   SERVICE_NAMES,
@@ -226,5 +227,5 @@ function checkDispatcherOptions(options: RegistryDispatcherOptions): void {
 }
 
 function isGatewayFailure(status: number): boolean {
-  return status >= 502 && status <= 504
+  return classifyStatus(status) === 'failure'
 }

@@ -21,6 +21,7 @@ import {
 import type { HttpServices, RequestedName } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
+import { classifyStatus } from '../../registry/presence/call-evidence.js'
 import type { Service } from '../../registry/service.js'
 
 type Controller = Dispatcher.DispatchController
@@ -68,6 +69,7 @@ export class RegistryRequest implements Handler {
   #isSent = false
   /** Status of the response; 0 until it arrives. */
   #status = 0
+  #isFailure = false
 
   /** @param host for the `Host` header. */
   constructor(rules: RequestRules, options: Options, handler: Handler, host: string | undefined) {
@@ -92,7 +94,10 @@ export class RegistryRequest implements Handler {
     }
     const send = (service: Service): boolean => {
       this.#service = service
-      return this.#send()
+      const { pendingReturn } = service
+      if (pendingReturn === undefined) return this.#send()
+      void pendingReturn.then(() => this.#send())
+      return true
     }
     const service = services.find(name)
     if (service !== undefined) return send(service)
@@ -126,7 +131,11 @@ export class RegistryRequest implements Handler {
     headers: IncomingHttpHeaders,
     statusMessage?: string,
   ): void {
-    if (statusCode >= 200) this.#status = statusCode
+    if (statusCode >= 200) {
+      this.#status = statusCode
+      this.#isFailure = this.#rules.isFailure(statusCode)
+      this.#picked?.report(this.#isFailure ? 'failure' : classifyStatus(statusCode))
+    }
     this.#handler.onResponseStart?.(controller, statusCode, headers, statusMessage)
   }
 
@@ -156,8 +165,7 @@ export class RegistryRequest implements Handler {
   }
 
   #reportStatus(): void {
-    const isFailure = this.#rules.isFailure(this.#status)
-    this.#picked?.done(isFailure ? `status ${this.#status}` : undefined)
+    this.#picked?.done(this.#isFailure ? `status ${this.#status}` : undefined)
   }
 
   /** Reports the error as a failure of the instance, unless the caller is responsible for it. */

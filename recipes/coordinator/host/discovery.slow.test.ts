@@ -38,13 +38,13 @@ const portOf = (server: Pick<Server, 'address'>) => (server.address() as Address
 /** Registers an address on a lease that is not renewed. Returns the lease. */
 async function register(path: string, port: number) {
   const lease = await client.lease.grant(600)
-  await client.kv.put(`${prefix}/services/${path}`, JSON.stringify({ Addr: `127.0.0.1:${port}` }), {
-    lease,
-  })
+  const value = JSON.stringify({ Addr: `127.0.0.1:${port}`, protocol: 'http' })
+  await client.kv.put(`${prefix}/services/${path}`, value, { lease })
   return lease
 }
 
-const vanish = (path: string) => client.kv.delete({ prefix: `${prefix}/services/${path}` })
+const vanish = async (path: string) =>
+  client.lease.revoke((await client.kv.get(`${prefix}/services/${path}`))!.lease)
 const call = async (app: Coordinator) =>
   (await app.fetch('http://orders', { method: 'DELETE', waitMs: 0 })).text()
 const untilPickable = (app: Coordinator, ids: string) =>
@@ -66,7 +66,7 @@ async function renewLater(lease: Lease): Promise<void> {
 }
 
 test('instances that have lost the store keep their shares until they end', async () => {
-  const app = createCaller()
+  const app = createCaller({ protectThreshold: 0.5 })
   const servers = await Promise.all(['a', 'b', 'c'].map((id) => listen(id)))
   for (const [i, id] of ['a', 'b', 'c'].entries())
     await register(`orders/${id}`, portOf(servers[i]!))

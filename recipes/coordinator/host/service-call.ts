@@ -13,6 +13,7 @@ import {
 import type { HttpServices } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
+import { classifyStatus } from '../../registry/presence/call-evidence.js'
 import type { Service } from '../../registry/service.js'
 import { createUnreachableError, RETRY_MS } from '../service-lookup.js'
 
@@ -93,7 +94,9 @@ export class ServiceCall {
       tried.push(instance)
       const result = await attempt({ service, instance, tried, mayRepeat: moves < MOVES_MAX })
       if (typeof result === 'number') {
-        picked?.done(result >= 502 && result <= 504 ? `status ${result}` : undefined)
+        const outcome = classifyStatus(result)
+        picked?.report(outcome)
+        picked?.done(outcome === 'failure' ? `status ${result}` : undefined)
         this.#responders.set(name, { service, instance })
         return
       }

@@ -19,7 +19,7 @@ import type { LossReason } from '../errors.js'
 import type { Loss } from '../losses/loss.js'
 import { reportBlock } from '../losses/loss-reports.js'
 import { LeaseDeadline } from './lease-deadline.js'
-import { getBlockedMsMax, type SessionOptions } from './options.js'
+import { getBlockedMsMax, type SessionOptions, type SourceTerms } from './options.js'
 import { IS_DEFAULT, isBound } from './release-options.js'
 
 /** A block of the event loop is logged from this length, in milliseconds. */
@@ -30,6 +30,7 @@ type LoseSession = (reason: LossReason, cause?: ConclaveError) => void
 /** The renewal of one lease. It outlasts the session while the lease drains. */
 export class LeaseRenewal implements KeepAliveListener {
   readonly blockedMsMax: number
+  readonly renewalMsMax: number | undefined
   readonly ignoresExpiry = true
   readonly deadline: LeaseDeadline
   readonly keepAlive: KeepAlive
@@ -46,7 +47,7 @@ export class LeaseRenewal implements KeepAliveListener {
     client: Keyspace,
     lease: Lease,
     options: SessionOptions,
-    outageMsMax: number,
+    { outageMsMax = 0, renewalMsMax }: SourceTerms,
     loseSession: LoseSession,
   ) {
     const ttlMs = lease.ttlSeconds * 1_000
@@ -55,6 +56,7 @@ export class LeaseRenewal implements KeepAliveListener {
     // An outage begins up to a third of the TTL after a renewal.
     const graceMs = Math.max(0, ttlMs / 3 + outageMsMax - (ttlMs - marginMs))
     this.blockedMsMax = blockedMsMax
+    this.renewalMsMax = renewalMsMax
     this.#loseSession = loseSession
     this.#client = client
     this.#renewedAtMs = lease.grantedAtMs

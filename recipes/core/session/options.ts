@@ -43,6 +43,8 @@ export interface SessionOptions extends RequestOptions, ReleaseOptions {
 export interface SourceTerms {
   /** A coordinator's option. Locks must not use a session that has it. */
   readonly outageMsMax?: number | undefined
+  /** Upper bound on the time between two renewals, in milliseconds. Default: a third of the TTL. */
+  readonly renewalMsMax?: number | undefined
 }
 
 /** Names of the {@link RequestOptions}. */

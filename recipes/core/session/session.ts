@@ -123,7 +123,7 @@ export class Session implements AsyncDisposable {
     // Every lock of the session adds a listener.
     setMaxListeners(0, this.#controller.signal)
     getRenewedLeases(client).add(this.id)
-    this.#renewal = new LeaseRenewal(client, lease, options, source?.outageMsMax ?? 0, (...loss) =>
+    this.#renewal = new LeaseRenewal(client, lease, options, source ?? {}, (...loss) =>
       this.lose(...loss),
     )
   }

@@ -32,6 +32,9 @@ export const dialTcp: Dial = ({ address: host, port }, events) => {
   afterLookup(socket, host, events.onDial)
   socket
     .on('connect', () => events.onConnect(socket.remoteAddress))
+    .once('data', (data: Buffer) => {
+      if (!socket.writableEnded && !isHttp(data)) end('foreign')
+    })
     .on('end', () => end('closed'))
     .on('error', ({ code = '' }: NodeJS.ErrnoException) =>
       end(/^E(CONNREFUSED|CONNRESET|PIPE|NOTCONN)$/.test(code) ? 'reset' : 'unreachable'),
@@ -39,4 +42,9 @@ export const dialTcp: Dial = ({ address: host, port }, events) => {
     .resume()
     .unref()
   return { hangUp: () => void socket.end(), destroy }
+}
+
+/** Whether a server's first bytes are a response of HTTP/1, the settings of HTTP/2, or an alert of TLS. */
+function isHttp(data: Buffer): boolean {
+  return data.toString('latin1', 0, 5) === 'HTTP/' || data[3] === 4 || data[0] === 21
 }

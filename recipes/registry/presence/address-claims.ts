@@ -3,6 +3,9 @@
  *
  * It follows the whole registry while a view is open, or, if the registry is large, only while an instance
  * is in doubt. Without the permission to read all of it, it notices nothing.
+ *
+ * Two services share an address, as behind a gateway, if the one that was there first goes on renewing
+ * its lease. From then on, neither takes the address from the other.
  */
 
 import type { Cache, Keyspace, KeyValue } from '../../../client/index.js'
@@ -11,17 +14,24 @@ import { mayBeVirtualHost } from '../host/http-addressing.js'
 import { hostPort } from '../instance.js'
 import { readInstance } from '../instance-format.js'
 import type { KnownInstance } from '../known-instances.js'
+import { waitForRenewal } from './lease-renewal.js'
 
 /** Upper bound on the keys of a registry that is followed all the time. */
 const KEYS_MAX = 2_000
 /** A process that has written its key this recently is alive, and shares its address on purpose. */
 const RECENT_MS = 1_000
+/** More keys than this have one address only behind a gateway. */
+const ADDRESS_KEYS_MAX = 64
+/** Upper bound on the services that are remembered to share an address. */
+const SHARERS_MAX = 10_000
 
 interface Claim {
   readonly service: string
   readonly id: string
   readonly address: string
   readonly lease: bigint
+  readonly revision: number
+  readonly isUp: boolean
 }
 
 /** The registered addresses of one registry. */
@@ -30,6 +40,12 @@ export class AddressClaims {
   readonly #prefix: string
   /** For each address, its keys. `atMs` is set if the last write was seen as it happened. */
   readonly #claims = new Map<string, Map<string, Claim & { readonly atMs: number | undefined }>>()
+  /** The addresses that have several keys. */
+  readonly #contested = new Set<string>()
+  /** `<address> <service>` for each service that shares an address, oldest first. */
+  readonly #sharers = new Set<string>()
+  /** The waits for a renewal that would show a shared address, by key. */
+  readonly #renewals = new Map<string, AbortController>()
   readonly #byAddress = new Listeners<void>()
   readonly #byService = new Listeners<string>()
   #cache: Cache<Claim | undefined> | undefined
@@ -51,7 +67,8 @@ export class AddressClaims {
     let isStopped = false
     // One process can offer several services at one address.
     const isRival = (one: Claim) =>
-      one.lease !== lease && (one.service !== instance.name || one.id !== instance.id)
+      one.lease !== lease &&
+      (one.service === instance.name ? one.id !== instance.id : !this.#isShared(one, instance.name))
     const check = () => {
       if (!isStopped && [...(this.#claims.get(address)?.values() ?? [])].some(isRival)) onTaken()
     }
@@ -68,7 +85,9 @@ export class AddressClaims {
    * that only this service has had. Returns a function that stops it.
    */
   followService(name: string, onTaken: (id: string) => void): () => void {
-    return this.#follow(this.#byService, name, onTaken)
+    const stop = this.#follow(this.#byService, name, onTaken)
+    for (const address of this.#contested) this.#findSharers(address)
+    return stop
   }
 
   #follow<T>(listeners: Listeners<T>, name: string, listener: (value: T) => void): () => void {
@@ -90,6 +109,8 @@ export class AddressClaims {
     this.#cache?.close()
     this.#cache = undefined
     this.#claims.clear()
+    this.#contested.clear()
+    for (const key of this.#renewals.keys()) this.#stopWaiting(key)
   }
 
   #open(): Cache<Claim | undefined> {
@@ -103,13 +124,14 @@ export class AddressClaims {
       .on('synced', () => {
         for (const [key, claim] of [...cache.entries()])
           if (claim && this.#cache === cache) this.#add(key, claim)
+        for (const address of this.#contested) this.#findSharers(address)
       })
       .on('change', ({ keyString, before, after }) => {
-        const keys = before && this.#claims.get(before.address)
-        if (keys?.delete(keyString) && keys.size === 0) this.#claims.delete(before!.address)
+        if (before !== undefined) this.#delete(keyString, before)
         if (after === undefined) return
         if (before?.address !== after.address) this.#displaceOthers(after)
         if (this.#cache === cache) this.#add(keyString, after, this.#client.clock.now())
+        if (this.#contested.has(after.address)) this.#findSharers(after.address)
       })
       .on('error', (error) => {
         this.#client.log?.debug('cannot follow the addresses', { error: error.message })
@@ -123,7 +145,58 @@ export class AddressClaims {
   #add(key: string, claim: Claim, atMs?: number): void {
     const { address } = claim
     this.#claims.set(address, (this.#claims.get(address) ?? new Map()).set(key, { ...claim, atMs }))
+    if (this.#claims.get(address)!.size > 1) this.#contested.add(address)
     this.#byAddress.emit(address, undefined)
+  }
+
+  #delete(key: string, { address }: Claim): void {
+    const keys = this.#claims.get(address)
+    if (!keys?.delete(key)) return
+    if (keys.size < 2) this.#contested.delete(address)
+    if (keys.size === 0) this.#claims.delete(address)
+    this.#stopWaiting(key)
+  }
+
+  #isShared({ address, service }: Claim, other: string): boolean {
+    if (this.#claims.get(address)!.size > ADDRESS_KEYS_MAX) return true
+    return [service, other].every((name) => this.#sharers.has(`${address} ${name}`))
+  }
+
+  /** Waits for the renewal of each key at an address that a later key of another service puts in doubt. */
+  #findSharers(address: string): void {
+    const keys = this.#claims.get(address)
+    if (keys === undefined || keys.size > ADDRESS_KEYS_MAX) return
+    for (const [key, first] of keys) {
+      if (!first.isUp || this.#renewals.has(key)) continue
+      const later = [...keys.values()].filter(
+        (one) =>
+          one.revision >= first.revision &&
+          one.service !== first.service &&
+          one.lease !== first.lease &&
+          (this.#byService.has(first.service) || this.#byService.has(one.service)) &&
+          !this.#isShared(one, first.service),
+      )
+      if (later.length > 0) runInCleanContext(() => void this.#awaitRenewal(key, first, later))
+    }
+  }
+
+  async #awaitRenewal(key: string, first: Claim, later: readonly Claim[]): Promise<void> {
+    const controller = new AbortController()
+    this.#renewals.set(key, controller)
+    await (first.lease === 0n || waitForRenewal(this.#client, first.lease, controller.signal))
+    if (controller.signal.aborted) return
+    this.#renewals.delete(key)
+    for (const { address, service } of [first, ...later]) this.#sharers.add(`${address} ${service}`)
+    for (const oldest of this.#sharers) {
+      if (this.#sharers.size <= SHARERS_MAX) break
+      this.#sharers.delete(oldest)
+    }
+    this.#findSharers(first.address)
+  }
+
+  #stopWaiting(key: string): void {
+    this.#renewals.get(key)?.abort()
+    this.#renewals.delete(key)
   }
 
   /** Several services at one address, or several processes of one, show that it is shared on purpose. */
@@ -133,7 +206,7 @@ export class AddressClaims {
     if (other === undefined || other.service === service || [lease, 0n].includes(other.lease))
       return
     const isRecent = other.atMs !== undefined && this.#client.clock.now() - other.atMs < RECENT_MS
-    if (!isRecent) this.#byService.emit(other.service, other.id)
+    if (!isRecent && !this.#isShared(other, service)) this.#byService.emit(other.service, other.id)
   }
 
   #decode(kv: KeyValue): Claim | undefined {
@@ -141,7 +214,9 @@ export class AddressClaims {
     try {
       const instance = readInstance(service, rest.join('/'), kv.text())
       if (mayBeVirtualHost(instance)) return undefined
-      return { service, id: instance.id, address: hostPort(instance), lease: kv.lease }
+      const { lease, modRevision: revision } = kv
+      const isUp = instance.status === 'up'
+      return { service, id: instance.id, address: hostPort(instance), lease, revision, isUp }
     } catch {
       return undefined
     }
@@ -154,6 +229,10 @@ class Listeners<T> {
 
   get isEmpty(): boolean {
     return this.#all.size === 0
+  }
+
+  has(name: string): boolean {
+    return this.#all.has(name)
   }
 
   add(name: string, listener: (value: T) => void): void {

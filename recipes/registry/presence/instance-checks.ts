@@ -1,9 +1,10 @@
 /**
- * Finds the presence of the instances that the store does not vouch for.
+ * Finds the listing and the presence of the instances that the store does not vouch for.
  *
  * | instance | check |
  * | --- | --- |
- * | has vanished | a probe, until it has not answered for `silentMsMax` |
+ * | is missing | whether its lease lives |
+ * | is not registered, and gets requests, or would if it answered | a probe, and the outcomes of requests |
  * | is registered, but the store cannot be reached | a probe, which can only find that it has ended |
  * | is registered, but has ended | its lease: a renewal shows that its process is alive after all |
  * | is registered, but another service has registered its address | the same |
@@ -12,16 +13,24 @@
 
 import type { Timer } from '../../../client/index.js'
 import { runInCleanContext } from '../../../client/internal.js'
+import { waitAtMost } from '../../core/waiting/time-limit.js'
+import { mayBeVirtualHost } from '../host/http-addressing.js'
 import { hasSameAddress, type Instance } from '../instance.js'
 import type { Presence } from '../instance-rule.js'
 import type { KnownInstance, KnownInstances } from '../known-instances.js'
+import { CallEvidence } from './call-evidence.js'
 import { waitForRenewal } from './lease-renewal.js'
+import type { ProbeResult } from './probe.js'
 import type { SharedChecks } from './shared-checks.js'
 
 /** Time without the store after which registered instances are probed, in milliseconds. */
 const OUTAGE_MS = 2_000
 /** Upper bound on the instances of a service that are probed in an outage. */
 const OUTAGE_PROBES_MAX = 64
+/** How long requests wait for an instance whose address may be shared, in milliseconds. */
+const RETURN_MS = 6_000
+/** Other servers can take empty connections for an attack. MySQL blocks the machine that opens them. */
+const PROBED_PROTOCOL = /^(https?|grpcs?)$/i
 
 /** Options for {@link InstanceChecks}. */
 export interface InstanceChecksOptions {
@@ -31,32 +40,52 @@ export interface InstanceChecksOptions {
   onResult(): void
   /** Whether the store can be reached. */
   isConnected(): boolean
-  /** For exporters, which may have no route to the instances: `unreachable` counts as `silent`. */
+  /** For exporters, which may have no route to the instances: `unreachable` counts as `unknown`. */
   readonly mayLackRoute?: boolean
 }
 
 type Stop = () => void
+type Check = (this: InstanceChecks, known: KnownInstance) => Stop
 
 /** The checks for the instances of one service. */
 export class InstanceChecks {
+  readonly evidence: CallEvidence
   readonly #shared: SharedChecks
   readonly #known: KnownInstances
   readonly #options: InstanceChecksOptions
-  readonly #checks = new Map<string, { readonly start: unknown; readonly stop: Stop }>()
-  readonly #claims = new Map<string, Stop>()
+  readonly #running = new Map<string, Map<Check, Stop>>()
   readonly #stopFollowing: Stop | undefined
   /** A late renewal can bring back a dead instance, whose next refusal must count too. */
   readonly #haveListened = new WeakSet<Instance>()
+  /** The instances whose probe has last found them answering. */
+  readonly #answering = new WeakSet<Instance>()
+  /** The instances that have greeted a probe in another protocol than they have registered. */
+  readonly #foreign = new WeakSet<Instance>()
+  readonly #returns = new Set<Promise<unknown>>()
   #outageIds: ReadonlySet<string> | undefined
   #outageTimer: Timer | undefined
+  #isClosed = false
 
   constructor(shared: SharedChecks, known: KnownInstances, options: InstanceChecksOptions) {
     this.#shared = shared
     this.#known = known
     this.#options = options
+    const { seesResponses } = known.protection
+    this.evidence = new CallEvidence(known, seesResponses, {
+      onResponse: (id) => {
+        // A program may report a proxy's error page as a success. That must not cost other requests.
+        if (seesResponses || !known.hasSureInstances) known.extend(id, shared.client.clock.now())
+      },
+      onChange: (id) => this.#reassess(id),
+    })
     known.onChange = (id) => this.#follow(id)
     const onTaken = (id: string) => this.#observe(id, 'taken')
     this.#stopFollowing = shared.dial && shared.claims.followService(options.name, onTaken)
+  }
+
+  /** Set while an instance whose address was taken may soon show that it is alive. Never rejects. */
+  get pendingReturn(): Promise<unknown> | undefined {
+    return this.#returns.size > 0 ? Promise.race(this.#returns) : undefined
   }
 
   /** Records that an instance accepts no connection. */
@@ -81,11 +110,11 @@ export class InstanceChecks {
   }
 
   close(): void {
+    this.#isClosed = true
     this.#known.onChange = () => {}
     this.#stopFollowing?.()
     this.#outageTimer?.cancel()
-    for (const { stop } of this.#checks.values()) stop()
-    for (const stop of this.#claims.values()) stop()
+    for (const checks of this.#running.values()) for (const stop of checks.values()) stop()
   }
 
   #probeRegistered(ids: readonly string[]): void {
@@ -97,74 +126,122 @@ export class InstanceChecks {
   /** Starts and stops the checks of an instance, according to its state. */
   #follow(id: string): void {
     const known = this.#known.find(id)
-    const start = known && this.#chooseCheck(known)
-    if (this.#checks.get(id)?.start !== start) {
-      this.#checks.get(id)?.stop()
-      if (start === undefined) this.#checks.delete(id)
-      else this.#checks.set(id, { start, stop: runInCleanContext(() => start.call(this, known!)) })
-    }
-    if (!this.#known.isProtected(id)) {
-      this.#claims.get(id)?.()
-      this.#claims.delete(id)
-    } else if (!this.#claims.has(id)) {
-      const onTaken = () => this.#observe(id, 'taken')
-      this.#claims.set(id, this.#shared.claims.followInstance(known!, onTaken))
-    }
+    const wanted = known === undefined ? [] : this.#chooseChecks(known)
+    if (wanted.length === 0 && !this.#running.has(id)) return
+    const running = this.#running.get(id) ?? new Map<Check, Stop>()
+    for (const [check, stop] of running)
+      if (!wanted.includes(check) && running.delete(check)) stop()
+    for (const check of wanted)
+      if (!running.has(check))
+        running.set(
+          check,
+          runInCleanContext(() => check.call(this, known!)),
+        )
+    if (running.size === 0) this.#running.delete(id)
+    else this.#running.set(id, running)
   }
 
-  #chooseCheck({ instance, listing, presence }: KnownInstance) {
-    if (listing === 'vanished') return this.#probeVanished
-    if (presence === 'ended' || presence === 'taken') return this.#checkLease
-    return instance.status === 'up' && this.#outageIds?.has(instance.id)
-      ? this.#probeStored
-      : undefined
-  }
-
-  #probeVanished({ instance }: KnownInstance): Stop {
+  #chooseChecks({ instance, listing, presence }: KnownInstance): Check[] {
     const { id } = instance
-    const { client, dial } = this.#shared
-    let timer: Timer | undefined
-    const limitSilence = (ms = this.#known.protection.silentMsMax) => {
-      timer?.cancel()
-      // Instances cannot register again in an outage.
-      timer = client.clock.after(ms, () =>
-        this.#options.isConnected() ? this.#observe(id, 'unreachable') : limitSilence(OUTAGE_MS),
-      )
-      timer.release?.()
-    }
-    // Without probes, the threshold alone decides.
-    if (dial === undefined) queueMicrotask(() => this.#assumeAnswering(id))
-    else limitSilence()
-    const stop = this.#shared.probe(instance, (presence) => {
-      if (presence === 'answering') limitSilence()
-      const isExcused = presence === 'unreachable' && this.#options.mayLackRoute
-      this.#observe(id, isExcused ? 'silent' : presence)
+    const checks: Check[] = this.#known.isProtected(id) ? [this.#followClaims] : []
+    if (listing === 'missing') checks.push(this.#readLease)
+    if (listing !== 'registered') {
+      const isForgiven = presence === 'failing' && !this.evidence.hasFailed(instance)
+      if ((this.#known.isWanted(id) || isForgiven) && this.#canProbe(instance))
+        checks.push(this.#probeUnregistered)
+    } else if (presence === 'ended' || presence === 'taken') checks.push(this.#awaitRenewal)
+    else if (instance.status === 'up' && this.#outageIds?.has(id) && this.#canProbe(instance))
+      checks.push(this.#probeStored)
+    return checks
+  }
+
+  #canProbe(instance: Instance): boolean {
+    const isHttp = this.#known.protection.seesResponses || PROBED_PROTOCOL.test(instance.protocol)
+    // A standby gets no requests, and an ingress answers for any instance.
+    const isUseful = instance.weight > 0 && !mayBeVirtualHost(instance)
+    return this.#shared.dial !== undefined && isHttp && isUseful && !this.#foreign.has(instance)
+  }
+
+  #followClaims(known: KnownInstance): Stop {
+    return this.#shared.claims.followInstance(known, () =>
+      this.#observe(known.instance.id, 'taken'),
+    )
+  }
+
+  #readLease({ instance, lease }: KnownInstance): Stop {
+    let isStopped = false
+    void this.#shared.hasLeaseEnded(lease).then((hasEnded) => {
+      if (isStopped) return
+      this.#known.explain(instance.id, hasEnded ? 'vanished' : 'deleted', this.#assess(instance))
+      this.#options.onResult()
     })
     return () => {
-      timer?.cancel()
-      stop()
+      isStopped = true
     }
   }
 
-  #assumeAnswering(id: string): void {
-    if (this.#known.find(id)?.listing === 'vanished') this.#observe(id, 'answering')
+  #probeUnregistered({ instance }: KnownInstance): Stop {
+    const { id } = instance
+    const stop = this.#probe(instance, (result) => {
+      if (result === 'ended' || (result === 'unreachable' && !this.#options.mayLackRoute))
+        return this.#observe(id, result)
+      this.#answering[result === 'answering' ? 'add' : 'delete'](instance)
+      this.#reassess(id)
+      // Only a caller that would see the errors of a proxy may keep an instance for its open port.
+      if (this.#known.protection.seesResponses && this.#known.find(id)?.presence === 'answering')
+        this.#known.extend(id, this.#shared.client.clock.now())
+    })
+    return () => {
+      stop()
+      this.evidence.distrust(instance)
+      if (this.#answering.delete(instance)) queueMicrotask(() => this.#reassess(id))
+    }
   }
 
   #probeStored({ instance }: KnownInstance): Stop {
-    return this.#shared.probe(instance, (presence) => {
-      if (presence === 'ended') this.reportRefusal(instance)
+    return this.#probe(instance, (result) => {
+      if (result === 'ended') this.reportRefusal(instance)
     })
   }
 
-  #checkLease({ instance, lease }: KnownInstance): Stop {
+  #probe(instance: Instance, report: (result: ProbeResult) => void): Stop {
+    return this.#shared.probe(instance, (result) => {
+      if (result === 'foreign') this.#foreign.add(instance)
+      report(result)
+    })
+  }
+
+  #awaitRenewal({ instance, lease, presence }: KnownInstance): Stop {
+    const { client } = this.#shared
     const controller = new AbortController()
-    void waitForRenewal(this.#shared.client, lease, controller.signal).then(() => {
+    const renewal = waitForRenewal(client, lease, controller.signal).then(() => {
       if (!controller.signal.aborted) this.#observe(instance.id, 'unknown')
     })
+    if (presence === 'taken') {
+      const wait: Promise<unknown> = waitAtMost(client, renewal, RETURN_MS).then(() =>
+        this.#returns.delete(wait),
+      )
+      this.#returns.add(wait)
+    }
     return () => controller.abort()
   }
 
+  /** Returns the presence of an instance that is not registered. */
+  #assess(instance: Instance): Presence {
+    if (this.evidence.hasFailed(instance)) return 'failing'
+    const isAssumed = this.#known.protection.isThresholdChosen && !this.#canProbe(instance)
+    return isAssumed || this.#answering.has(instance) ? 'answering' : 'unknown'
+  }
+
+  #reassess(id: string): void {
+    const known = this.#known.find(id)
+    if (known === undefined || known.listing === 'registered') return
+    const presence = this.#assess(known.instance)
+    if (presence !== known.presence) this.#observe(id, presence)
+  }
+
   #observe(id: string, presence: Presence): void {
+    if (this.#isClosed) return
     this.#known.observe(id, presence)
     this.#options.onResult()
   }

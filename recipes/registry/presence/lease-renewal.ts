@@ -4,7 +4,11 @@ import type { Keyspace } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 
+/** Upper bound on the time between two renewals of a registry's lease, whatever its TTL. */
+export const RENEWAL_MS_MAX = 2_000
 const POLL_MS = 1_000
+/** The same while the renewal of a live process is due. */
+const FIRST_POLL_MS = 250
 /** Time after which a lease that cannot be read counts as renewed. Most would have expired. */
 const UNREADABLE_MS = 30_000
 
@@ -15,6 +19,7 @@ export async function waitForRenewal(
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = client
+  const dueMs = clock.now() + RENEWAL_MS_MAX + POLL_MS
   let latestExpiryMs = Number.POSITIVE_INFINITY
   while (!signal.aborted && !client.closed) {
     try {
@@ -30,6 +35,6 @@ export async function waitForRenewal(
       // A new leader extends all leases.
       latestExpiryMs = Number.POSITIVE_INFINITY
     }
-    await sleep(clock, POLL_MS, signal)
+    await sleep(clock, clock.now() < dueMs ? FIRST_POLL_MS : POLL_MS, signal)
   }
 }

@@ -1,23 +1,25 @@
 /**
- * Finds out whether one process goes on listening at an address, without knowing its protocol.
+ * Finds out whether one process goes on listening at an address, without sending a request.
  *
  * The probe always holds a connection, which ends with the process. Every 2 s it opens the next one, and
- * then hangs up the older one. A running server of any protocol closes its end. The connections overlap,
+ * then hangs up the older one. A running server closes its end. The connections overlap,
  * so no other process can take the address unnoticed.
  */
 
 import type { Clock, Timer } from '../../../client/index.js'
 import { getRunningClock } from '../../../client/internal.js'
 import type { Instance } from '../instance.js'
-import type { Presence } from '../instance-rule.js'
+
+/** See `Presence`. `silent`: no answer for now; `foreign`: the server speaks neither HTTP nor gRPC. */
+export type ProbeResult = 'answering' | 'silent' | 'unreachable' | 'ended' | 'foreign'
 
 /** Receives the events of a connection, never synchronously, and none after `destroy`. */
 export interface LinkListener {
   /** The address is known, and connecting begins. */
   onDial(): void
   onConnect(ip: string | undefined): void
-  /** `closed`: by the server; `reset`: refused or reset; `unreachable`: by the network. */
-  onEnd(cause: 'closed' | 'reset' | 'unreachable'): void
+  /** `closed`: by the server; `reset`: refused or reset; the others as in {@link ProbeResult}. */
+  onEnd(cause: 'closed' | 'reset' | 'unreachable' | 'foreign'): void
 }
 
 /** A TCP connection on which nothing is sent. */
@@ -37,20 +39,20 @@ const ANSWER_MS = 1_000
 /** Time limit for the first connection. It allows for one lost packet. */
 const CONNECT_MS = 2_500
 
-/** Reports the presence at an address until it is `unreachable` or `ended`, or the probe is stopped. */
+/** Probes an address until it is stopped, or has a result other than `answering` and `silent`. */
 export class Probe {
   readonly #dial: Dial
   /** Has the IP address after the first connection, so that later ones need no lookup. */
   #instance: Instance
   readonly #clock: Clock
-  readonly #report: (presence: Presence) => void
+  readonly #report: (result: ProbeResult) => void
   /** The older connection comes first. */
   #links: Link[] = []
   #hasConnected = false
   #hasHungUp = false
   #timer: Timer | undefined
 
-  constructor(dial: Dial, instance: Instance, clock: Clock, report: (presence: Presence) => void) {
+  constructor(dial: Dial, instance: Instance, clock: Clock, report: (result: ProbeResult) => void) {
     this.#dial = dial
     this.#instance = instance
     this.#clock = getRunningClock(clock)
@@ -78,7 +80,7 @@ export class Probe {
       },
       onEnd: (cause) => {
         if (cause === 'closed' && this.#hasHungUp && link === this.#links[0]) this.#onAnswer()
-        else this.#end(cause === 'unreachable' ? cause : 'ended')
+        else this.#end(cause === 'closed' || cause === 'reset' ? 'ended' : cause)
       },
     })
     this.#links.push(link)
@@ -91,9 +93,9 @@ export class Probe {
     this.#report('answering')
   }
 
-  #end(presence: Presence): void {
+  #end(result: ProbeResult): void {
     this.stop()
-    this.#report(presence)
+    this.#report(result)
   }
 
   #after(ms: number, run: () => void): void {

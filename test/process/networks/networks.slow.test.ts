@@ -1,4 +1,4 @@
-/** Three services of four instances under steady calls, each process on a machine of its own. */
+/** Three services of four instances under steady calls, each on a machine of its own. */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -15,6 +15,7 @@ const NODE = `'${process.execPath}'`
 const PROGRAMS = `${NODE} '${resolve('dist/test/process/networks/programs.js')}'`
 const CONCLAVE = `${NODE} '${resolve('dist/server/cli/main.js')}'`
 const HAPROXY = findTool('haproxy', 'HAPROXY_BIN')
+const NGINX = findTool('nginx', 'NGINX_BIN')
 const SERVICES = ['orders', 'users', 'billing'] as const
 /** Numbers of machines. The instances have 10 and up. */
 const [PROXY, CALLER, MEMBERS, DEAD_NAME_SERVER] = [2, 3, [4, 5, 6], 9] as const
@@ -54,9 +55,29 @@ async function startProxy(): Promise<void> {
   ;(await lan.get(PROXY)).start(`'${HAPROXY}' -db -n 200 -f '${directory}/haproxy.cfg'`)
 }
 
+/** Starts a reverse proxy on an instance's machine. Returns its port. */
+async function startNginx(id: string, machine: number): Promise<number> {
+  const file = join(directory, `nginx-${id}`)
+  const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+    (name) => `${name}_temp_path ${file}.tmp;`,
+  )
+  writeFileSync(
+    file,
+    `daemon off; master_process off; pid ${file}.pid; events {}
+    http { access_log off; ${paths.join(' ')}
+      server { listen 8000; add_header instance ${id} always;
+        location / { proxy_pass http://127.0.0.1:8080; proxy_set_header Host $host; } } }`,
+  )
+  ;(await lan.get(machine)).start(`'${NGINX}' -e stderr -c '${file}'`)
+  return 8000
+}
+
 async function startInstance(service: string, machine = 10 + instances.length) {
   const id = `${service}-${instances.length}`
-  const process = (await lan.get(machine)).start(`${STORE} ${PROGRAMS} serve ${service} ${id}`)
+  const port = service === 'users' ? await startNginx(id, machine) : 8080
+  const process = (await lan.get(machine)).start(
+    `${STORE} ${PROGRAMS} serve ${service} ${id} ${port}`,
+  )
   instances.push({ service, id, machine, process })
   return instances.at(-1)!
 }
@@ -82,6 +103,7 @@ testWithTools(
   {
     ...NAMESPACE_TOOLS,
     haproxy: HAPROXY,
+    nginx: NGINX,
   },
   'requests reach the right instances, once and in fair shares, whatever the network does',
   async () => {
@@ -143,12 +165,25 @@ testWithTools(
     await untilServing(await startInstance('users', 40))
     await until('the member to return', async () => !!(await ask(follower, 'put a c')))
 
+    expect(caller.output()).not.toMatch(/^failed users/m)
+
+    // Three of five instances crash, and nginx keeps their ports open.
+    for (const id of cutOff) await find(id).process.end('KILL')
+    await until('the keys to go', async () => (await isRegistered(cutOff)) === false)
+    const failedFrom = caller.output().length
+    await untilCalls(WINDOW)
+    const failed =
+      caller
+        .output()
+        .slice(failedFrom)
+        .match(/^failed users .*/gm) ?? []
+    expect(failed).toEqual([...new Set(failed)])
+
     const received = instances.flatMap(({ service, process }) =>
       (process.output().match(/^got .*/gm) ?? []).map((line) => `${service} ${line}`),
     )
     expect(received.filter((line) => !/^(\w+) got \1 \/\d+ ready$/.test(line))).toEqual([])
     expect(new Set(received).size).toBe(received.length)
-    expect(caller.output()).not.toMatch(/^failed users/m)
     for (const [i, service] of SERVICES.entries()) {
       const served = listServed(service)
       for (let from = counted[i]!; from + WINDOW <= served.length; from += 10) {

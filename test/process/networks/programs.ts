@@ -10,7 +10,8 @@ const [program, ...args] = process.argv.slice(2) as [string, ...string[]]
 const WARM_UP_CHECKS = 5
 const LOCK_HOLDERS = 6
 
-async function serve(service: string, instance: string): Promise<void> {
+/** @param port the one to register, if a proxy stands in front of the server. */
+async function serve(service: string, instance: string, port = '8080'): Promise<void> {
   let checks = 0
   const isReady = () => checks > WARM_UP_CHECKS
   const server = createServer((request, response) => {
@@ -18,7 +19,11 @@ async function serve(service: string, instance: string): Promise<void> {
     response.end(instance)
   })
   const app = new Coordinator({ service, instance }).closeOnSignals()
-  await app.register({ server: server.listen(8080), health: () => ++checks > WARM_UP_CHECKS })
+  await app.register({
+    server: server.listen(8080),
+    port: Number(port),
+    health: () => ++checks > WARM_UP_CHECKS,
+  })
 }
 
 /** Sends POST requests at a steady rate, and holds locks through several connections. */
@@ -32,7 +37,11 @@ async function call(services: readonly string[]): Promise<void> {
     for (const service of services)
       app
         .fetch(`http://${service}/${i}`, { method: 'POST', waitMs: 60_000 })
-        .then((response) => response.text())
+        .then((response) =>
+          response.ok
+            ? response.text()
+            : Promise.reject(new Error(`${response.status} ${response.headers.get('instance')}`)),
+        )
         .then(
           (instance) => console.log('served', service, instance),
           (error) => console.log('failed', service, error.message),
@@ -57,6 +66,6 @@ function answerNames(network: string): void {
   })
 }
 
-if (program === 'serve') await serve(args[0]!, args[1]!)
+if (program === 'serve') await serve(args[0]!, args[1]!, args[2])
 else if (program === 'call') await call(args)
 else answerNames(args[0]!)

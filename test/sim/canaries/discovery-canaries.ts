@@ -10,7 +10,11 @@ export const DISCOVERY_CANARIES: readonly Canary[] = [
     name: 'few-instances-get-all',
     description: 'Instances that have lost the store get requests only if no other is left.',
     patches: [
-      { file: 'recipes/registry/known-instances.js', find: 'canProbe ? 0.5 : 0', replace: '0' },
+      {
+        file: 'recipes/registry/protection.js',
+        find: 'seesResponses ? 0.5 : 0',
+        replace: '0',
+      },
     ],
     ...SEARCH,
   },

@@ -6,12 +6,15 @@ import type { ClientProcess } from '../../support/simulator/simulation.js'
 import type { DiscoveryPlan } from '../plans/plan.js'
 import type { ServiceEnvironment } from '../runs/services.js'
 import { type Facts, findBrokenRule } from './discovery-rules.js'
+import { GATEWAY_SERVICE } from './operator.js'
 import { KEEP_ALIVE_MS, type Listener, type ServiceNetwork } from './service-network.js'
 
 /** Time without a change after which a view must be right: two probes, or one renewal. */
 const STABLE_MS = 5_000
 /** The same after the link to the store has been restored. */
 const RECONNECT_MS = 10_000
+/** A caller forgets a vanished instance that it has not needed for a minute. */
+const UNNEEDED_MS = 55_000
 
 /** What the store has, by instance. */
 export type Listings = ReadonlyMap<Listener, Facts['listing']>
@@ -22,26 +25,39 @@ export class Caller {
   /** Number of faults that cut it off from the store. */
   storeCuts = 0
   readonly #network: ServiceNetwork
+  readonly #seesResponses: boolean
   readonly #views: readonly Service[]
   readonly #responded = new Set<string>()
   readonly #refused = new Set<string>()
   readonly #lost = new Set<Listener>()
-  readonly #followed = new Set<Listener>()
+  /** When the caller could last pick each instance that it has had no reason to drop. */
+  readonly #followed = new Map<Listener, number>()
+  /** The instances whose last call has failed. */
+  readonly #failed = new Set<string>()
+  readonly #proxyErrors = new Map<string, number>()
+  readonly #returned = new Set<string>()
   readonly #linkCutMs = new Map<string, number>()
   #storeCutMs = Number.NEGATIVE_INFINITY
   /** For each service, its last facts and since when they hold. */
   readonly #stable = new Map<string, { readonly text: string; readonly sinceMs: number }>()
 
+  /** @param seesResponses false for a program that takes the errors of a proxy for responses. */
   constructor(
     name: string,
+    seesResponses: boolean,
     { createProcess, endpoints, plan }: ServiceEnvironment<DiscoveryPlan>,
     network: ServiceNetwork,
   ) {
     this.process = createProcess(name)
     this.#network = network
+    this.#seesResponses = seesResponses
     const registry = new Registry(this.process.connect(endpoints), 'conclave/services')
     registry.checks.dial = network.createDial(name, this.process.clock)
-    this.#views = plan.instances.map((_, i) => registry.service(`service${i}`))
+    const names = [...plan.instances.map((_, i) => `service${i}`), GATEWAY_SERVICE]
+    this.#views = names.map((service) => registry.service(service, {}, seesResponses))
+    this.#views.at(-1)!.on('change', ({ id, status }) => {
+      if (status === 'up') this.#returned.add(id)
+    })
     for (const view of this.#views) void this.#keepCalling(view, plan.callEveryMs)
   }
 
@@ -60,7 +76,11 @@ export class Caller {
         nowMs - this.#stable.get(view.name)!.sinceMs > STABLE_MS &&
         nowMs - this.#storeCutMs > RECONNECT_MS
       if (isStable) count(view.protecting ? 'checks of a protecting view' : 'checks of a view')
-      const broken = findBrokenRule(all, pickable, isStable)
+      else for (const { listener } of all) this.#proxyErrors.delete(listener.id)
+      const broken = findBrokenRule(all, {
+        ...{ isStable, pickable, seesResponses: this.#seesResponses },
+        ...{ proxyErrors: this.#proxyErrors, returned: this.#returned },
+      })
       if (broken !== undefined)
         return `${this.process.name} picks from [${[...pickable]}]: ${broken}`
     }
@@ -83,9 +103,12 @@ export class Caller {
       this.#lost.add(listener)
       if (listing === 'vanished') this.#linkCutMs.set(address, nowMs)
     }
-    if (isCut || listener.state !== 'serving' || this.storeCuts > 0) this.#followed.delete(listener)
-    else if (listing === 'up' && pickable.has(id) && nowMs - this.#storeCutMs > RECONNECT_MS)
-      this.#followed.add(listener)
+    const isDisturbed = isCut || this.storeCuts > 0 || this.#failed.has(id)
+    const isUnneeded = nowMs - this.#followed.get(listener)! > UNNEEDED_MS
+    const mayStart = listing === 'up' && nowMs - this.#storeCutMs > RECONNECT_MS
+    if (isDisturbed || isUnneeded || listener.state !== 'serving') this.#followed.delete(listener)
+    else if (pickable.has(id) && (mayStart || this.#followed.has(listener)))
+      this.#followed.set(listener, nowMs)
     const next = typeof host === 'object' && host !== listener ? host : undefined
     return {
       ...{ listener, listing, isFollowed: this.#followed.has(listener) },
@@ -105,8 +128,11 @@ export class Caller {
       if (found === 'refused' && this.#responded.has(id)) this.#refused.add(id)
       const isAnswered = typeof found === 'object' && found.state === 'serving'
       if (isAnswered) this.#responded.add(id)
-      const code = found === 'refused' ? 'ECONNREFUSED' : 'ETIMEDOUT'
-      picked.done(isAnswered ? undefined : { code })
+      this.#failed[isAnswered ? 'delete' : 'add'](id)
+      const isProxyError = typeof found === 'object' && found.state === 'ended'
+      if (isProxyError) this.#proxyErrors.set(id, (this.#proxyErrors.get(id) ?? 0) + 1)
+      const code = found === 'refused' ? 'ECONNREFUSED' : isProxyError ? 502 : 'ETIMEDOUT'
+      picked.done(isAnswered || (isProxyError && !this.#seesResponses) ? undefined : { code })
     }
   }
 }

@@ -14,6 +14,7 @@ export function drawDiscoveryPlan(seed: number): Plan {
       callers: random.pick([1, 2]),
       callEveryMs: random.pick([200, 200, 5_000]),
       exitShare: random.pick([0, 0.5, 1]),
+      proxyShare: random.pick([0, 0.5, 1]),
       faults: { everyMs: random.pick([4_000, 8_000, 15_000]), forMs: 20_000, rate: 1 },
     },
   }

@@ -1,6 +1,7 @@
 /**
- * Deploys, kills, blocks and cuts off instances, and passes their addresses on to other services. Callers
- * lose their links to instances and to the store independently. discovery-rules.ts checks their views.
+ * Deploys, kills, blocks and cuts off instances, and passes their addresses on to other services. Some
+ * stand behind proxies. Callers lose their links to instances and to the store independently.
+ * discovery-rules.ts checks their views.
  */
 
 import { sleep } from '../../../client/internal.js'
@@ -15,11 +16,13 @@ import type { Fleet } from '../runs/fleet.js'
 import type { ServiceEnvironment, Services } from '../runs/services.js'
 import { Caller } from './caller.js'
 import type { Facts } from './discovery-rules.js'
+import { Operator } from './operator.js'
 import { type Listener, ServiceNetwork } from './service-network.js'
 
 const FAULTS = {
   ...{ deploy: 2, killProcess: 3, killHost: 2, block: 2 },
   ...{ cutInstancesFromStore: 4, cutCallerFromStore: 1, cutCallerFromInstances: 1 },
+  ...{ switchByScript: 2, restartNeighbour: 2 },
 }
 const CHECK_MS = 250
 /** Time after the faults for which the checks go on, in milliseconds. */
@@ -45,6 +48,7 @@ export class DiscoveryServices implements Services {
   readonly #callers: readonly Caller[]
   /** Follows the store, and has no faults. */
   readonly #observer: ClientProcess
+  readonly #operator: Operator
   #violation: Violation | undefined
 
   constructor(fleet: Fleet, environment: ServiceEnvironment<DiscoveryPlan>) {
@@ -53,15 +57,16 @@ export class DiscoveryServices implements Services {
     this.#environment = environment
     this.#random = simulation.fork('instances')
     this.#observer = environment.createProcess('observer')
-    this.#observer
-      .connect(endpoints)
+    const client = this.#observer.connect(endpoints)
+    this.#operator = new Operator(client, (listener) => this.#listen(listener))
+    client
       .cache(PREFIX)
       .on('change', ({ keyString, after }) => this.#record(keyString, after?.text()))
     for (const [i, count] of plan.instances.entries())
       for (let k = 0; k < count; k++) this.#start(`service${i}`)
     this.#callers = Array.from(
       { length: plan.callers },
-      (_, i) => new Caller(`caller${i}`, environment, this.#network),
+      (_, i) => new Caller(`caller${i}`, i === 0, environment, this.#network),
     )
     void this.#keepChecking()
   }
@@ -92,10 +97,19 @@ export class DiscoveryServices implements Services {
   }
 
   #record(key: string, value: string | undefined): void {
-    const { listener } = this.#all.get(key.split('/').at(-1)!)!
+    const listener = [...this.#listings.keys()].find(({ id }) => key.endsWith(`/${id}`))
+    if (listener === undefined) return
     const wasUp = this.#listings.get(listener) === 'up'
     if (value !== undefined) this.#listings.set(listener, value.includes('"up"') ? 'up' : 'not-up')
-    else if (wasUp) this.#listings.set(listener, 'vanished')
+    else if (wasUp)
+      this.#listings.set(listener, this.#all.has(listener.id) ? 'vanished' : 'deleted')
+  }
+
+  #listen(listener: Listener): void {
+    const { id, service, address, front } = listener
+    this.#network.hosts.set(address, listener)
+    this.#listings.set(listener, 'not-up')
+    this.#environment.simulation.log.add(id, `of ${service} listens at ${address}; front: ${front}`)
   }
 
   async #keepChecking(): Promise<void> {
@@ -113,17 +127,16 @@ export class DiscoveryServices implements Services {
 
   /** Starts an instance, which listens at once, registers soon, and is ready after a while. */
   #start(service: string, address = `10.0.0.${this.#all.size}`): void {
-    const { createProcess, endpoints, plan, simulation } = this.#environment
+    const { createProcess, endpoints, plan } = this.#environment
     const id = `i${this.#all.size}`
-    const listener: Listener = { service, id, address, state: 'serving', isReady: false }
+    const front = this.#random.chance(plan.proxyShare) ? 'proxy' : 'none'
+    const listener: Listener = { service, id, address, front, state: 'serving', isReady: false }
     const process = createProcess(id)
     const releaseOn = this.#random.chance(plan.exitShare) ? 'exit' : 'expiry'
     const client = process.connect(endpoints)
     const app = new Coordinator({ service, instance: id, client, releaseOn })
     this.#all.set(id, { listener, process, app, isLeaving: false })
-    this.#network.hosts.set(address, listener)
-    this.#listings.set(listener, 'not-up')
-    simulation.log.add(id, `of ${service} listens at ${address}`)
+    this.#listen(listener)
     process.clock.after(this.#random.pick([0, 1_000, 8_000]), () => {
       listener.isReady = true
     })
@@ -165,7 +178,10 @@ export class DiscoveryServices implements Services {
       for (const { listener } of some) this.#network.cut(caller.process.name, listener.address, 1)
       await wait()
       for (const { listener } of some) this.#network.cut(caller.process.name, listener.address, -1)
-    } else await this.#replace(one, fault, context)
+    } else if (fault === 'switchByScript')
+      await this.#operator.switchInstance('service0', random.chance(0.5))
+    else if (fault === 'restartNeighbour') await this.#operator.restartNeighbour()
+    else await this.#replace(one, fault, context)
   }
 
   async #cutFromStore(
@@ -192,7 +208,8 @@ export class DiscoveryServices implements Services {
     if (fault === 'killHost') void this.#cutFromStore([one], wait(60_000))
     one.process.kill()
     one.listener.state = 'ended'
-    this.#network.hosts.set(address, fault === 'killHost' ? 'lost' : 'refused')
+    if (fault === 'killHost') this.#network.hosts.set(address, 'lost')
+    else if (one.listener.front === 'none') this.#network.hosts.set(address, 'refused')
     await wait(random.pick([500, 3_000, 15_000]))
     if (random.chance(0.6)) this.#start(service === 'service0' ? 'service1' : 'service0', address)
   }

@@ -8,8 +8,12 @@ export interface Listener {
   readonly service: string
   readonly id: string
   readonly address: string
+  /** A proxy keeps the port open whatever the state. A gateway is a proxy that several services share. */
+  readonly front: 'none' | 'proxy' | 'gateway'
   state: 'serving' | 'blocked' | 'ended'
   isReady: boolean
+  /** Whether another service has ever registered its gateway. */
+  hasNeighbour?: boolean
 }
 
 /** What a packet to an address meets. `lost`: the host is dead, or the link is cut. */
@@ -57,7 +61,7 @@ export class ServiceNetwork {
         else if (peer === undefined) {
           peer = found
           events.onConnect(address)
-        } else if (isHungUp && peer.state === 'serving') end('closed')
+        } else if (isHungUp && (peer.state === 'serving' || peer.front !== 'none')) end('closed')
         if (found !== 'lost') heardMs = clock.now()
         clock.after(STEP_MS, step)
       }

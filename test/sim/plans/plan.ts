@@ -153,5 +153,7 @@ export interface DiscoveryPlan {
   readonly callEveryMs: number
   /** Share of the instances that have `releaseOn: 'exit'`. */
   readonly exitShare: number
+  /** Share of the instances that stand behind a proxy. */
+  readonly proxyShare: number
   readonly faults: FaultSettings
 }
