@@ -10,7 +10,7 @@
  * 7. Return the items, and revoke the leases, which frees whatever is left.
  *
  * A callback that has called `close()` may be awaiting it. Step 3 does not wait for such a callback,
- * and its call resolves before step 6; see core/callbacks/own-close.ts.
+ * and if it outlasts step 2, the time limit starts again; see core/callbacks/own-close.ts.
  */
 
 import {
@@ -19,11 +19,12 @@ import {
   promiseWithResolvers,
   runInCleanContext,
 } from '../../client/internal.js'
-import type { Callback } from '../core/callbacks/callback.js'
+import { type Callback, STOP_TIMEOUT_MS } from '../core/callbacks/callback.js'
 import { waitForClosing } from '../core/callbacks/context.js'
+import { OTHERS_WAIT_MS, OwnClose } from '../core/callbacks/own-close.js'
 import type { RunningWork } from '../core/callbacks/running-work.js'
 import { describeCallback, type Owner } from '../core/owner.js'
-import { CHECK_INTERVAL_MS, waitAtMost, waitUntil } from '../core/waiting/time-limit.js'
+import { CHECK_INTERVAL_MS, waitAtMost } from '../core/waiting/time-limit.js'
 import type { Registry } from '../registry/registry.js'
 import { ClosingCalls } from './closing-calls.js'
 import type { SessionGroups } from './session-groups.js'
@@ -47,8 +48,6 @@ const NOTICE_MS = 500
 const RESERVE_MS_MAX = 2_500
 /** The share of that time that is kept for step 7. */
 const LAST_SHARE = 0.4
-/** The share of that time that is left when a callback that has called `close()` is aborted. */
-const CALLER_SHARE = 0.6
 
 /** The closing of one coordinator. It starts at once, logs its failures, and never rejects. */
 export class Closing {
@@ -58,11 +57,14 @@ export class Closing {
   readonly #drained = promiseWithResolvers<void>()
   readonly #closeCalled = promiseWithResolvers<void>()
   readonly #closed: Promise<void>
+  /** The time that {@link #extend} adds, in milliseconds. Zero once it has done so. */
+  #extensionMs: number
 
   constructor(owner: Owner, deps: ClosingDependencies, timeoutMs: number) {
     this.#owner = owner
     this.#deps = deps
     this.#reserveMs = Math.min(RESERVE_MS_MAX, timeoutMs / 4)
+    this.#extensionMs = OTHERS_WAIT_MS + Math.max(timeoutMs - 2 * this.#reserveMs, STOP_TIMEOUT_MS)
     owner.phase = 'draining'
     owner.closesAtMs = owner.client.clock.now() + timeoutMs
     this.#closed = runInCleanContext(() => Promise.resolve().then(() => this.#close()))
@@ -87,9 +89,7 @@ export class Closing {
   async #close(): Promise<void> {
     const [owner, { prefix, recorders, onClosed }] = [this.#owner, this.#deps]
     const calls = new ClosingCalls(owner.client, prefix)
-    const timer = owner.client.clock.after(this.#getLeftMs(2), () => {
-      for (const { closeCalls } of this.#listCallers()) closeCalls?.markDue()
-    })
+    const timer = owner.client.clock.after(this.#getLeftMs(2), () => this.#extend())
     await this.#release(calls, await this.#drain(calls))
     timer.cancel()
     await Promise.all(recorders.map((one) => one.close(this.#getLeftMs(0))))
@@ -114,16 +114,18 @@ export class Closing {
     const drainMs = this.#getLeftMs(2)
     const { parts } = owner
     const draining = parts.map(async (part) => part.drain?.(drainMs))
-    const drained = this.#settle(draining, drainMs)
+    const drained = this.#settleBefore(draining, 2)
     // Queues and crons have names, and servers do not.
     const requests = Promise.allSettled(draining.filter((_, i) => !parts[i]!.named))
     await this.#waitForOthers(drained, requests)
     const resigning = owner.parts.map(async (part) => part.resign?.())
-    await this.#settle([...resigning, drained], this.#getLeftMs(1))
-    await waitUntil(owner.client, () => !this.#listCallers().some(isHandler), this.#getLeftMs(1))
-    await this.#settle([calls.wait('listener')], this.#getLeftMs(1))
+    await this.#settleBefore([...resigning, drained], 1)
+    await this.#settleBefore([calls.wait('listener')], 1)
+    // A framework stops its server next, which must not wait for a leader that never returns.
     this.#drained.resolve()
-    await this.#settle([this.#closeCalled.promise.then(() => calls.wait())], this.#getLeftMs(1))
+    const resigned = owner.parts.map(async (part) => part.waitUntilResigned?.())
+    await this.#settleBefore(resigned, 1)
+    await this.#settleBefore([this.#closeCalled.promise.then(() => calls.wait())], 1)
     return draining.map((drain) => drain.catch(() => {}))
   }
 
@@ -134,10 +136,9 @@ export class Closing {
     const waitForRequests = () => fetches.waitUntilIdle().then(() => calls.wait())
     const listRunning = () => running.list().filter(({ isRunning }) => isRunning)
     owner.phase = 'releasing'
-    await this.#settle([running.waitUntilIdle(), ...draining], this.#getLeftMs(1))
+    await this.#settleBefore([running.waitUntilIdle(), ...draining], 1)
     owner.phase = 'finishing'
-    await this.#settle([waitForRequests()], this.#getLeftMs(1))
-    if (this.#listCallers().length > 0) await this.#letCallersReturn()
+    await this.#settleBefore([waitForRequests()], 1)
     owner.phase = 'aborting'
     if (running.list().length > 0) {
       if (listRunning().length > 0) sessions.abort()
@@ -165,28 +166,31 @@ export class Closing {
   /** Waits for step 2, or until it waits only for items and ticks that have called `close()`. */
   async #waitForOthers(drained: Promise<unknown>, requests: Promise<unknown>): Promise<void> {
     const { client, running } = this.#owner
+    const close = OwnClose.of(this.#owner, client, () => running.list())
     while (!(await waitAtMost(client, drained, CHECK_INTERVAL_MS))) {
       const handlers = running.list().filter(isHandler)
-      if (handlers.length > 0 && handlers.every(({ closeCalls }) => closeCalls))
+      if (handlers.length > 0 && handlers.every((one) => close.isCalledBy(one)))
         return void (await Promise.race([drained, requests]))
     }
   }
 
-  /** Resolves the calls to `close()` that callbacks have made, before step 6 takes their work away. */
-  async #letCallersReturn(): Promise<void> {
-    const haveEnded = () => {
-      const callers = this.#listCallers()
-      // A framework calls `close()` when `drain()` has resolved.
-      for (const { closeCalls } of callers) closeCalls?.resolveNow()
-      return callers.length === 0
-    }
-    await waitUntil(this.#owner.client, haveEnded, this.#getLeftMs(CALLER_SHARE))
-    await Promise.all(this.#listCallers().map(({ closeCalls }) => closeCalls?.end()))
+  /** Lets the callbacks' own calls to `close()` resolve, and gives the callbacks their time again. */
+  #extend(): void {
+    const owner = this.#owner
+    const running = owner.running.list().filter(({ isRunning }) => isRunning)
+    for (const close of new Set(running.flatMap(OwnClose.listFor))) close.markDue()
+    if (!running.some((callback) => callback.hasMoreTime(this.#extensionMs))) return
+    owner.closesAtMs += this.#extensionMs
+    this.#extensionMs = 0
   }
 
-  /** Returns the callbacks that have called a `close()` which waits for them. */
-  #listCallers(): Callback[] {
-    return this.#owner.running.list().filter(({ closeCalls }) => closeCalls)
+  /** Waits for the steps until `reserves` are left of the time limit, which may move meanwhile. */
+  async #settleBefore(steps: readonly Promise<unknown>[], reserves: number): Promise<void> {
+    const settled = this.#reportFailures(steps)
+    while (!(await waitAtMost(this.#owner.client, settled, this.#getLeftMs(reserves)))) {
+      this.#extend()
+      if (this.#getLeftMs(reserves) === 0) return
+    }
   }
 
   #getLeftMs(reserves: number): number {
@@ -195,10 +199,14 @@ export class Closing {
   }
 
   #settle(steps: readonly Promise<unknown>[], ms: number): Promise<unknown> {
+    return waitAtMost(this.#owner.client, this.#reportFailures(steps), ms)
+  }
+
+  #reportFailures(steps: readonly Promise<unknown>[]): Promise<unknown> {
     const { client } = this.#owner
     const report = (error: unknown) =>
       client.log?.warn(`A step in closing the coordinator failed: ${messageOf(error)}`)
-    return waitAtMost(client, Promise.all(steps.map((step) => step.catch(report))), ms)
+    return Promise.all(steps.map((step) => step.catch(report)))
   }
 }
 

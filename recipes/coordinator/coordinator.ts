@@ -607,9 +607,9 @@ export class Coordinator implements AsyncDisposable {
    * It logs what does not finish in time, and does not reject for it. Idempotent.
    *
    * Called from a running callback of this coordinator, or from a timer or promise that such a
-   * callback has created, it waits for the other callbacks, and for that one until 5 s before the time
-   * limit. It then resolves, so that a callback which awaits it can still return in time. Other
-   * callbacks can delay that until 2.5 s before the limit.
+   * callback has created, it waits for that callback too. If that one is still running 5 s before the
+   * time limit, the call waits up to 5 s more for the others and resolves. The time limit then starts
+   * again, so that callbacks which await the call can still finish.
    *
    * A later call waits for the first one.
    *

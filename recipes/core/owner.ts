@@ -42,6 +42,8 @@ export interface Part {
   leave?(): void
   drain?(drainMs: number): unknown
   resign?(): unknown
+  /** Resolves when a leader that has outlasted {@link resign} has had the rest of its time. */
+  waitUntilResigned?(): unknown
   release?(): unknown
   end?(): void
 }

@@ -564,9 +564,9 @@ export class Cron implements AsyncDisposable {
    * immediately. If the cluster does not respond, the call resolves after 6 s, plus the time that
    * handlers take. Idempotent.
    *
-   * Called from a handler, it waits for the other handlers, and up to `drainMs` for that handler too.
-   * It then resolves without aborting that handler, which has `drainMs` again, and at least 5 s, to
-   * return. A handler may thus await this call, but that takes the whole `drainMs`.
+   * Called from a handler that is still running after `drainMs`, it aborts no handler yet. It waits up
+   * to 5 s more for the others and resolves, and all handlers then have `drainMs` again. A handler may
+   * thus await this call, but that takes the whole `drainMs`.
    *
    * While the node closes, its handlers can still put and trigger jobs. A run that is aborted and
    * not repeated has the outcome `aborted`.

@@ -144,6 +144,8 @@ export class LeaderSelector implements AsyncDisposable {
   readonly #closeController = new AbortController()
   #running: Promise<void> | undefined
   #term: LeaderTerm | undefined
+  /** Has the callback of the latest term. */
+  #callbacks: readonly Callback[] = []
   /** Aborts when a closing coordinator waits for no callback any longer. */
   readonly #released = new AbortController()
   #isInTerm = false
@@ -294,7 +296,7 @@ export class LeaderSelector implements AsyncDisposable {
    * next candidate then becomes the leader. Idempotent.
    *
    * Called from the callback, it waits up to `stopTimeoutMs` for that callback. It then resolves, and
-   * the callback has 5 s more to return. The callback may thus await it, but delays the next leader.
+   * the callback has that time again. The callback may thus await it, but delays the next leader.
    *
    * @throws {WorkStuckError} if the callback is still running after `stopTimeoutMs`. This process
    *   no longer leads by then.
@@ -302,7 +304,7 @@ export class LeaderSelector implements AsyncDisposable {
   async close(): Promise<void> {
     this.#closeController.abort(createStoppedError())
     const closing = this.#pending.finishAfter(0, () => this.#running?.catch(() => {}))
-    await waitForClosing(this, this.#client, closing, () => [])
+    await waitForClosing(this, this.#client, closing, () => this.#callbacks)
     if (this.#stuckError !== undefined) throw this.#stuckError
   }
 
@@ -338,18 +340,16 @@ export class LeaderSelector implements AsyncDisposable {
   }
 
   #createPart(): Part {
-    const ignoreStuck = (error: unknown) => isStuckError(error) || Promise.reject(error)
+    const { stopTimeoutMs } = this.#options
+    const close = () => this.close().catch((error) => isStuckError(error) || Promise.reject(error))
     return {
       named: { path: this.name, recipe: this },
       isClosed: () => this.isClosed,
       listProblems: () => [this.problem],
       leave: () => this.stopCampaigning(),
-      resign: () => {
-        const closed = this.close().catch(ignoreStuck)
-        const { stopTimeoutMs } = this.#options
-        // A callback that has not taken its signal has until the end of closing.
-        return stopTimeoutMs ? waitAtMost(this.#client, closed, stopTimeoutMs) : closed
-      },
+      // A callback that has not taken its signal has until the end of closing.
+      resign: () => waitAtMost(this.#client, close(), stopTimeoutMs ?? STOP_TIMEOUT_MS),
+      waitUntilResigned: () => stopTimeoutMs ?? close(),
       release: () => this.#released.abort(),
     }
   }
@@ -446,6 +446,7 @@ export class LeaderSelector implements AsyncDisposable {
       onAbort(stopping, () => callback.abort('closing', stopping.reason, this.#stopTimeoutMs)),
     ]
     this.#term = term
+    this.#callbacks = [callback]
     this.#isInTerm = true
     this.#health.recordStart()
     try {

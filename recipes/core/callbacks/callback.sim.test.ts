@@ -222,6 +222,6 @@ test('a leader can take locks for as long as closing waits for it', async () => 
     result = await app.lock('y', () => 'locked')
   })
   await sim.until('the leader', () => selector.leads)
-  await sim.settle(app.drain())
+  await sim.settle(app.close())
   expect(result).toBe('locked')
 })

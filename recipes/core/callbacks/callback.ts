@@ -18,7 +18,7 @@
  * | the work is lost, and it is a leader that has taken its signal | `stopMs` |
  * | its coordinator closes, and it is such a leader with a `stopMs` of its own | `stopMs` |
  *
- * These limits come later for a callback that has closed its own recipe; see own-close.ts.
+ * These limits come later once a callback has closed its own recipe; see own-close.ts.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -26,8 +26,9 @@ import { ConclaveError, type Timer } from '../../../client/index.js'
 import { type Activity, readProperty, runInCleanContext } from '../../../client/internal.js'
 import { reportLoss } from '../losses/loss-reports.js'
 import type { RetainingSession, Retention, Work } from '../session/retained-keys.js'
+import { waitUntil } from '../waiting/time-limit.js'
 import { type Caller, enterCaller, leaveCaller } from './context.js'
-import { type CloseCall, CloseCalls } from './own-close.js'
+import { OwnClose } from './own-close.js'
 import type { RunningWork } from './running-work.js'
 
 /** How long a callback has to return after its signal has aborted, in milliseconds. */
@@ -79,8 +80,8 @@ export class Callback implements Retention, Caller {
   stop: { readonly cause: StopCause; readonly error: Error; readonly atMs: number } | undefined
   /** Whether {@link signal} has been read since the start. */
   isSignalTaken = false
-  /** Set once the callback has called a `close()` that waits for it. */
-  closeCalls: CloseCalls | undefined
+  /** Whether its time to return or to stop is up, and only a call to `close()` keeps it running. */
+  isDue = false
   readonly #session: RetainingSession
   readonly #terms: CallbackTerms
   readonly #leaveOwner: (() => void) | undefined
@@ -137,7 +138,9 @@ export class Callback implements Retention, Caller {
     // A listener that took the signal says nothing about the callback.
     this.isSignalTaken = false
     if (Number.isFinite(timeoutMs))
-      this.#limitTimer = this.#after(timeoutMs, () => this.#postpone(() => this.#timeOut()))
+      this.#limitTimer = this.#after(timeoutMs, () =>
+        this.#postpone(() => this.#timeOut(), timeoutMs),
+      )
     const enter = () => enterCaller(this, activity ? () => activity.run(call) : call)
     const { kind } = this.work
     const isBackground = kind === 'tick' || kind === 'item' || kind === 'leader'
@@ -179,18 +182,19 @@ export class Callback implements Retention, Caller {
     this.#controller?.abort(error)
   }
 
-  addCloseCall(call: CloseCall): void {
-    this.closeCalls ??= new CloseCalls(this.#session.client)
-    this.closeCalls.add(call)
+  /** Whether a limit of `ms` milliseconds has to wait, since the callback may be awaiting `close()`. */
+  hasMoreTime(ms: number): boolean {
+    const delays = (close: OwnClose) =>
+      close.isCalledBy(this)
+        ? close.delays(Math.max(ms, STOP_TIMEOUT_MS))
+        : ms > 0 && close.delays(ms)
+    return this.isRunning && OwnClose.listFor(this).some(delays)
   }
 
-  /**
-   * Calls `stop` because the callback's time is up. A callback that may be awaiting `close()` first
-   * gets that call resolved, and then `moreMs` milliseconds to return, or 5 s if that is longer.
-   */
-  expire(stop: () => void, moreMs = 0): Promise<void> | void {
-    this.closeCalls?.markDue()
-    return this.#postpone(stop, moreMs)
+  /** Lets the calls to `close()` resolve, and waits until the callback has had its `ms` again. */
+  expire(ms: number): Promise<void> {
+    this.isDue = true
+    return this.#useMoreTime(ms)
   }
 
   /** Marks the span as failed. The first call counts. */
@@ -242,10 +246,13 @@ export class Callback implements Retention, Caller {
     return this.work.kind === 'leader' && this.isSignalTaken && this.#onEnd !== undefined
   }
 
-  #postpone(stop: () => void, moreMs = 0): Promise<void> | void {
-    if (this.closeCalls === undefined || !this.isRunning) return stop()
-    const stopIfRunning = () => void (this.isRunning && stop())
-    return this.closeCalls.postpone(stopIfRunning, Math.max(moreMs, STOP_TIMEOUT_MS))
+  #useMoreTime(ms: number): Promise<void> {
+    return waitUntil(this.#session.client, () => !this.hasMoreTime(ms), Number.POSITIVE_INFINITY)
+  }
+
+  #postpone(stop: () => void, ms: number): void {
+    if (this.hasMoreTime(ms)) void this.#useMoreTime(ms).then(() => this.isRunning && stop())
+    else stop()
   }
 
   #timeOut(): void {
@@ -268,7 +275,10 @@ export class Callback implements Retention, Caller {
       cause === 'lost' || cause === 'cancelled'
         ? this.#finish('abandoned', {})
         : this.reportOverdue(cause)
-    this.#stopTimer = this.#after(stopMs, () => this.expire(abandon))
+    this.#stopTimer = this.#after(stopMs, () => {
+      this.isDue = true
+      this.#postpone(abandon, stopMs)
+    })
   }
 
   #finish(state: 'returned' | 'abandoned', outcome: Outcome): void {
@@ -277,7 +287,6 @@ export class Callback implements Retention, Caller {
     this.state = state
     this.#limitTimer?.cancel()
     this.#stopTimer?.cancel()
-    void this.closeCalls?.end()
     if (this.#onEnd === undefined) return
     leaveCaller()
     if (state === 'abandoned') this.#leaveOwner?.()

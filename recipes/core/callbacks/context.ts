@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Keyspace } from '../../../client/index.js'
 import { isPromise } from '../checks/promises.js'
-import { type AwaitedCallback, CloseCall } from './own-close.js'
+import { type AwaitedCallback, OwnClose } from './own-close.js'
 
 /** A call of a callback or listener. Calls nest, as when a job takes a lock. */
 export interface Caller {
@@ -12,8 +12,6 @@ export interface Caller {
   readonly recipes: readonly object[]
   /** For a listener, the number of its pending calls to `close()`. */
   closeCount?: number
-  /** For a callback, records a call to `close()` that it may be awaiting. */
-  addCloseCall?(call: CloseCall): void
 }
 
 const storage = new AsyncLocalStorage<readonly Caller[]>()
@@ -83,8 +81,7 @@ export function waitForClosing(
 ): Promise<void> {
   const own = listCallersOf(recipe)
   if (own.length === 0) return exemptCaller(closing)
-  const call = new CloseCall(client, closing, own, listCallbacks)
-  for (const caller of listCallers()) caller.addCloseCall?.(call)
+  const call = OwnClose.of(recipe, client, listCallbacks).call(closing, own, listCallers())
   // The program gets a promise of its own, so that Node reports it if unhandled.
-  return exemptCaller(call.promise).then()
+  return exemptCaller(call).then()
 }

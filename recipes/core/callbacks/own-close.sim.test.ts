@@ -74,7 +74,12 @@ describe.each<[string, Start]>([
     startCalls((app, name, ...rest) => app.semaphore(name, { limit: 1 }).using(...rest)),
   ],
 ])('%s', (_, start) => {
-  type Tools = { signal: AbortSignal; close(): Promise<void>; sleep(ms: number): Promise<void> }
+  type Tools = {
+    signal: AbortSignal
+    close(): Promise<void>
+    closeOnce(): Promise<void>
+    sleep(ms: number): Promise<void>
+  }
   type Body = (tools: Tools) => Promise<unknown>
 
   /** Returns what happened in which order, and which work counts as done. */
@@ -83,14 +88,16 @@ describe.each<[string, Start]>([
     const events: string[] = []
     const bodies = Object.entries({ first, second })
     const close = () => started.recipe.close().then(() => void events.push('closed'))
+    let stopping: Promise<void> | undefined
+    const closeOnce = () => (stopping ??= close())
     const work: Work = async ({ signal }) => {
       const [name, body] = bodies.shift()!
       await sleep(1_000)
-      await body({ signal, close, sleep })
+      await body({ signal, close, closeOnce, sleep })
       events.push(signal.aborted ? `${name} aborted` : name)
     }
     const started = await sim.settle(start(app, work, limit))
-    await sim.run(45_000)
+    await sim.run(55_000)
     const done = await sim.settle(started.listDone())
     return { events, doneCount: done.filter(Boolean).length }
   }
@@ -119,6 +126,16 @@ describe.each<[string, Start]>([
     expect([events.sort(), doneCount]).toEqual([['closed', 'closed', 'first', 'second'], 2])
     expect(sim.logged).toEqual([])
   })
+
+  test.each([{}, { handlerTimeoutMs: 9_000 }])(
+    'and shares the promise with the other, and both work on, with %j: both count',
+    async (limit) => {
+      const shares: Body = ({ closeOnce, sleep }) => closeOnce().then(() => sleep(8_000))
+      const { events, doneCount } = await run(shares, shares, limit)
+      expect([events.sort(), doneCount]).toEqual([['closed', 'first', 'second'], 2])
+      expect(sim.logged).toEqual([])
+    },
+  )
 
   test('and awaits that while the other hangs: its own work counts', async () => {
     const events = ['closed', 'first']
@@ -185,6 +202,25 @@ describe('a handler that awaits the close() of its coordinator', () => {
     })
     expect([result, sim.logged]).toEqual(['locked', []])
   })
+})
+
+test('a framework can use locks in its shutdown although a leader never returns', async () => {
+  const { app, sleep } = sim.createInstance('a')
+  const selector = app.lead('x', ({ signal }) => waitForAbort(signal).then(() => sleep(60_000)))
+  await sim.until('the leader', () => selector.leads)
+  const shutDown = async () => {
+    await app.drain()
+    await sleep(15_000)
+    return app.lock('y', () => 'locked')
+  }
+  expect(await sim.settle(shutDown())).toBe('locked')
+})
+
+test('a handler that returns after calling close() gives a hung one no more time', async () => {
+  const { app } = sim.createInstance('a')
+  void app.lock('x', () => new Promise(() => {}))
+  const { closed } = await sim.settle(app.lock('y', () => ({ closed: app.close() })))
+  expect(await sim.time(closed)).toBeLessThanOrEqual(25_000)
 })
 
 test('a handler that declares a job while its coordinator closes is refused at once', async () => {

@@ -1,121 +1,113 @@
 /**
- * Handles a callback that calls the `close()` of its own recipe, which waits for that callback.
+ * Handles callbacks that call the `close()` of their own recipe, which waits for them.
  *
- * The callback may be awaiting the call, or may be working on. The two look alike, so the call stays
- * pending until the callback's time is up and the other callbacks have ended. It then resolves, and
- * the callback has more time to return before any limit applies to it.
+ * A caller may be awaiting the call, or may be working on, and it may have shared the promise with the
+ * recipe's other callbacks. These look alike. While a caller runs, no limit therefore stops any of
+ * them. When their time is up, the call resolves, and their time starts again.
  */
 
 import type { Keyspace } from '../../../client/index.js'
-import { promiseWithResolvers, sleep } from '../../../client/internal.js'
-import { waitForAbort } from '../retry/abort.js'
-import { CLOSE_TIMEOUT_MS } from '../session/closing.js'
+import { promiseWithResolvers } from '../../../client/internal.js'
 import { waitUntil } from '../waiting/time-limit.js'
 
-/** A callback for which closing waits. */
-export interface AwaitedCallback {
+/** How long a call still waits for callbacks that have not made it, in milliseconds. */
+export const OTHERS_WAIT_MS = 5_000
+
+/** A callback or listener that may be awaiting a call. */
+interface Awaiter {
   readonly isRunning: boolean
+  readonly recipes: readonly object[]
+}
+
+/** A callback for which closing waits. */
+export interface AwaitedCallback extends Awaiter {
   readonly state: string
-  readonly closeCalls: CloseCalls | undefined
+  /** Whether its time is up. */
+  readonly isDue: boolean
 }
 
-/** One call to `close()`. */
-export class CloseCall {
+const byRecipe = new WeakMap<object, OwnClose>()
+/** A caller may belong to another recipe, as a lock's callback inside a handler does. */
+const byCaller = new WeakMap<Awaiter, Set<OwnClose>>()
+
+/** The calls to one recipe's `close()` that its own callbacks have made. */
+export class OwnClose {
   readonly #client: Keyspace
-  readonly #callers: readonly { readonly isRunning: boolean }[]
   readonly #listCallbacks: () => readonly AwaitedCallback[]
+  /** The recipe's callbacks that have made a call. */
+  readonly #callers = new Set<Awaiter>()
   readonly #early = promiseWithResolvers<void>()
-  #isReleasing = false
-  isPending = true
-  /** The promise for the program. */
-  readonly promise: Promise<void>
+  #resolvedAtMs: number | undefined
+  #isWatching = false
+  #isDue = false
 
-  /** @param callers the recipe's callbacks that have made the call. */
-  constructor(
-    client: Keyspace,
-    closing: Promise<void>,
-    callers: readonly { readonly isRunning: boolean }[],
-    listCallbacks: () => readonly AwaitedCallback[],
-  ) {
+  private constructor(client: Keyspace, listCallbacks: () => readonly AwaitedCallback[]) {
     this.#client = client
-    this.#callers = callers
     this.#listCallbacks = listCallbacks
-    this.promise = Promise.race([closing, this.#early.promise]).finally(() => {
-      this.isPending = false
-    })
   }
 
-  /** Resolves the call once the other callbacks have ended, and their outcomes are stored. */
-  async resolveAfterOthers(): Promise<void> {
-    if (this.#isReleasing) return
-    this.#isReleasing = true
-    const waitForAll = (isDone: (callback: AwaitedCallback) => boolean, ms: number) =>
-      waitUntil(this.#client, () => !this.isPending || this.#listCallbacks().every(isDone), ms)
-    await waitForAll((one) => !one.isRunning || !!one.closeCalls?.isDue, Number.POSITIVE_INFINITY)
-    await waitForAll((one) => one.isRunning || one.state === 'ended', CLOSE_TIMEOUT_MS)
-    this.resolveNow()
+  /** @param listCallbacks returns the callbacks for which closing still waits. */
+  static of(recipe: object, client: Keyspace, listCallbacks: () => readonly AwaitedCallback[]) {
+    if (!byRecipe.has(recipe)) byRecipe.set(recipe, new OwnClose(client, listCallbacks))
+    return byRecipe.get(recipe)!
   }
 
-  /** Resolves the call, unless its callers have ended, and so cannot be awaiting it. */
-  resolveNow(): void {
-    if (this.#callers.some(({ isRunning }) => isRunning)) this.#early.resolve()
-  }
-}
-
-/** The calls to `close()` that one callback has made. */
-export class CloseCalls {
-  /** Whether the callback's time is up, so that the calls of others no longer wait for it. */
-  isDue = false
-  readonly #client: Keyspace
-  readonly #postponed: Promise<void>[] = []
-  readonly #ended = new AbortController()
-  #calls: CloseCall[] = []
-  #hasHadMoreTime = false
-
-  constructor(client: Keyspace) {
-    this.#client = client
+  /** Returns those whose calls a callback may be awaiting. */
+  static listFor(callback: Awaiter): OwnClose[] {
+    const shared = callback.recipes.flatMap((recipe) => byRecipe.get(recipe) ?? [])
+    return [...shared, ...(byCaller.get(callback) ?? [])]
   }
 
-  add(call: CloseCall): void {
-    this.#calls = [...this.#listPending(), call]
-    if (this.isDue) this.markDue()
+  /** Whether a running callback has made a call. */
+  get hasRunningCaller(): boolean {
+    for (const { isRunning } of this.#callers) if (isRunning) return true
+    return false
   }
 
-  /** Records that the callback's time is up. Its calls resolve once the other callbacks have ended. */
+  isCalledBy(callback: Awaiter): boolean {
+    return byCaller.get(callback)?.has(this) ?? false
+  }
+
+  /**
+   * Returns the promise for a call. It resolves early only while one of its own callers runs.
+   *
+   * @param own the recipe's callbacks that have started the current code.
+   * @param all these, and the callbacks of other recipes.
+   */
+  call(closing: Promise<void>, own: readonly Awaiter[], all: readonly Awaiter[]): Promise<void> {
+    for (const caller of own) this.#callers.add(caller)
+    for (const caller of all) byCaller.set(caller, (byCaller.get(caller) ?? new Set()).add(this))
+    if (!this.#isWatching) void this.#resolveWhenDue()
+    const early = () => (own.some(({ isRunning }) => isRunning) ? undefined : closing)
+    return Promise.race([closing, this.#early.promise.then(early)])
+  }
+
+  /** Ends the time of all callbacks. */
   markDue(): void {
-    this.isDue = true
-    for (const call of this.#calls) void call.resolveAfterOthers()
+    this.#isDue = true
   }
 
-  /** Resolves the calls, although other callbacks still run. */
-  resolveNow(): void {
-    for (const call of this.#calls) call.resolveNow()
+  /** Whether a limit has to wait: for the calls to resolve, and then for `ms` milliseconds. */
+  delays(ms: number): boolean {
+    if (this.#resolvedAtMs === undefined) return this.hasRunningCaller
+    return this.#client.clock.now() < this.#resolvedAtMs + ms
   }
 
-  /** Calls `task` when the calls have resolved, and the callback has had `ms` more milliseconds. */
-  postpone(task: () => void, ms: number): Promise<void> {
-    const postponed = this.#wait(ms).then(task)
-    this.#postponed.push(postponed)
-    return postponed
-  }
-
-  /** Postpones no task any longer. Resolves when all have run. */
-  end(): Promise<unknown> {
-    this.#ended.abort()
-    return Promise.all(this.#postponed)
-  }
-
-  async #wait(ms: number): Promise<void> {
-    const { signal } = this.#ended
-    while (!signal.aborted && (!this.#hasHadMoreTime || this.#listPending().length > 0)) {
-      const settled = Promise.allSettled(this.#calls.map(({ promise }) => promise))
-      await Promise.race([settled, waitForAbort(signal)])
-      await sleep(this.#client.clock, ms, signal)
-      this.#hasHadMoreTime = true
-    }
-  }
-
-  #listPending(): CloseCall[] {
-    return this.#calls.filter(({ isPending }) => isPending)
+  async #resolveWhenDue(): Promise<void> {
+    const areAll = (isMet: (callback: AwaitedCallback) => boolean) =>
+      this.#listCallbacks().every(isMet)
+    const wait = (isMet: () => boolean, ms: number) =>
+      waitUntil(this.#client, () => !this.hasRunningCaller || isMet(), ms)
+    const isDue = () => this.#isDue || areAll((one) => one.isDue || !one.isRunning)
+    // The program may exit when the call resolves, so the others' outcomes should be stored by then.
+    const isSettled = (one: AwaitedCallback) =>
+      one.isRunning ? this.isCalledBy(one) : one.state === 'ended'
+    this.#isWatching = true
+    await wait(isDue, Number.POSITIVE_INFINITY)
+    await wait(() => areAll(isSettled), OTHERS_WAIT_MS)
+    this.#isWatching = false
+    if (!this.hasRunningCaller) return
+    this.#resolvedAtMs ??= this.#client.clock.now()
+    this.#early.resolve()
   }
 }

@@ -112,13 +112,13 @@ export class RunTracker {
     return [...this.#runs.values()].flatMap((runs) => [...runs.values()])
   }
 
-  /** Aborts all runs. Those that have called `close()` get more time; see `Callback.expire`. */
+  /** Aborts all runs. Those that may be awaiting `close()` first get `moreMs` milliseconds. */
   async abortAll(moreMs: number): Promise<void> {
     const error = new ConclaveError('cancelled', 'The Cron was closed.')
     const stop = (run: Run) => run.stop('closing', error)
-    const callers = new Set(this.list().filter(({ callback }) => callback?.closeCalls))
-    this.#forEachRun((run) => callers.has(run) || stop(run))
-    await Promise.all([...callers].map((run) => run.callback!.expire(() => stop(run), moreMs)))
+    const later = new Set(this.list().filter(({ callback }) => callback?.hasMoreTime(moreMs)))
+    this.#forEachRun((run) => later.has(run) || stop(run))
+    await Promise.all([...later].map((run) => run.callback!.expire(moreMs).then(() => stop(run))))
   }
 
   #forEachRun(action: (run: Run) => void): void {

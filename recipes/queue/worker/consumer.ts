@@ -318,9 +318,9 @@ export class Consumer<T = unknown> implements AsyncDisposable {
    * the cluster does not respond, it resolves 3 s after the last handler has ended. Later calls,
    * also after `signal` has aborted, return the same promise and ignore their options.
    *
-   * Called from a handler, it waits for the other handlers, and up to `drainMs` for that handler too.
-   * It then resolves without aborting that handler, which has `drainMs` again, and at least 5 s, to
-   * return. A handler may thus await this call, but that takes the whole `drainMs`.
+   * Called from a handler that is still running after `drainMs`, it aborts no handler yet. It waits up
+   * to 5 s more for the others and resolves, and all handlers then have `drainMs` again. A handler may
+   * thus await this call, but that takes the whole `drainMs`.
    *
    * A warning is logged if items are returned, and another one names each item that closes have
    * interrupted 3 times or more.
@@ -341,7 +341,7 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     this.#removeAbortListener()
     this.#closing.abort()
     for (const callback of this.callbacks) callback.abandonIfReplaceable()
-    const timer = this.#client.clock.after(drainMs, () => this.#endDrain(drainMs))
+    const timer = this.#client.clock.after(drainMs, () => void this.#endDrain(drainMs))
     await this.ended
     await Promise.all([...this.#attempts].map(({ outcome }) => outcome))
     timer.cancel()
@@ -352,12 +352,15 @@ export class Consumer<T = unknown> implements AsyncDisposable {
     this.#claimer.demand.consumers.delete(this.#hooks)
   }
 
-  #endDrain(drainMs: number): void {
-    const others: HandlerAttempt<T>[] = []
+  async #endDrain(drainMs: number): Promise<void> {
+    const [now, later]: [HandlerAttempt<T>[], HandlerAttempt<T>[]] = [[], []]
     for (const attempt of this.#attempts)
-      if (attempt.callback.closeCalls === undefined) others.push(attempt)
-      else void attempt.callback.expire(() => this.#interrupt([attempt], drainMs), drainMs)
-    this.#interrupt(others, drainMs)
+      if (attempt.callback.hasMoreTime(drainMs)) later.push(attempt)
+      else now.push(attempt)
+    this.#interrupt(now, drainMs)
+    await Promise.all(later.map(({ callback }) => callback.expire(drainMs)))
+    const running = later.filter(({ callback }) => callback.isRunning)
+    this.#interrupt(running, drainMs)
   }
 
   #interrupt(attempts: readonly HandlerAttempt<T>[], drainMs: number): void {
