@@ -101,6 +101,13 @@ export class Service implements AsyncDisposable {
     return this.#view.balancer.size === 0 ? this.#view.checks.pendingReturn : undefined
   }
 
+  /** @internal Waits for {@link pendingReturn}, within the caller's limits. Never rejects. */
+  waitForReturn({ signal, timeoutMs = Number.POSITIVE_INFINITY }: WaitOptions): Promise<unknown> {
+    const returned = this.pendingReturn ?? Promise.resolve()
+    const ended = signal ? waitAtMost(this.client, returned, 0, signal) : returned
+    return Number.isFinite(timeoutMs) ? waitAtMost(this.client, ended, timeoutMs) : ended
+  }
+
   /** @internal The option of that name. */
   get blockedMsMax(): number {
     return this.#view.blockedMsMax
@@ -174,10 +181,9 @@ export class Service implements AsyncDisposable {
     checkFunction(work, 'work')
     checkOptionNames(options, USING_NAMES)
     const { signal, timeoutMs, ...picking } = options
-    await this.ready(withClientTimeout(this.client, { signal, timeoutMs }))
-    const { pendingReturn } = this
-    if (pendingReturn)
-      await (signal ? waitAtMost(this.client, pendingReturn, 0, signal) : pendingReturn)
+    const limits = withClientTimeout(this.client, { signal, timeoutMs })
+    await this.ready(limits)
+    if (this.pendingReturn) await this.waitForReturn(limits)
     const picked = this.pick(picking)
     try {
       const result = await work(picked.instance)

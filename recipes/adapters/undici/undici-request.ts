@@ -94,10 +94,7 @@ export class RegistryRequest implements Handler {
     }
     const send = (service: Service): boolean => {
       this.#service = service
-      const { pendingReturn } = service
-      if (pendingReturn === undefined) return this.#send()
-      void pendingReturn.then(() => this.#send())
-      return true
+      return this.#sendWhenPossible()
     }
     const service = services.find(name)
     if (service !== undefined) return send(service)
@@ -160,7 +157,7 @@ export class RegistryRequest implements Handler {
       this.#retriesLeft--
       this.#controller = undefined
       this.#isSent = false
-      this.#send(error)
+      this.#sendWhenPossible(error)
     } else this.#fail(error)
   }
 
@@ -185,6 +182,17 @@ export class RegistryRequest implements Handler {
     if (isAbandoned) return isRepeatable && (stage === 'connecting' || this.#isIdempotent)
     if (stage !== 'connecting' || isCallerError(error)) return false
     return this.#isIdempotent || isConnectError(error)
+  }
+
+  /** Waits if the only instances are hidden for a moment. That may also have ended the last attempt. */
+  #sendWhenPossible(previousError?: Error): boolean {
+    const service = this.#service!
+    if (service.pendingReturn === undefined) return this.#send(previousError)
+    this.#tried.pop()
+    const signal = readProperty(this.#options, 'signal')
+    const limits = signal instanceof AbortSignal ? { signal } : {}
+    void service.waitForReturn(limits).then(() => this.#send(previousError))
+    return true
   }
 
   /**

@@ -5,7 +5,7 @@
  * is in doubt. Without the permission to read all of it, it notices nothing.
  *
  * Two services share an address, as behind a gateway, if the one that was there first goes on renewing
- * its lease. From then on, neither takes the address from the other.
+ * its lease. As long as that lease lasts, neither takes the address from the other.
  */
 
 import type { Cache, Keyspace, KeyValue } from '../../../client/index.js'
@@ -22,8 +22,8 @@ const KEYS_MAX = 2_000
 const RECENT_MS = 1_000
 /** More keys than this have one address only behind a gateway. */
 const ADDRESS_KEYS_MAX = 64
-/** Upper bound on the services that are remembered to share an address. */
-const SHARERS_MAX = 10_000
+/** Upper bound on the pairs of services that are remembered to share an address. */
+const PROOFS_MAX = 10_000
 
 interface Claim {
   readonly service: string
@@ -34,6 +34,8 @@ interface Claim {
   readonly isUp: boolean
 }
 
+type Holder = Pick<Claim, 'address' | 'lease' | 'service'>
+
 /** The registered addresses of one registry. */
 export class AddressClaims {
   readonly #client: Keyspace
@@ -42,8 +44,8 @@ export class AddressClaims {
   readonly #claims = new Map<string, Map<string, Claim & { readonly atMs: number | undefined }>>()
   /** The addresses that have several keys. */
   readonly #contested = new Set<string>()
-  /** `<address> <service>` for each service that shares an address, oldest first. */
-  readonly #sharers = new Set<string>()
+  /** The instances that have outlived a neighbour's registration, oldest first; see {@link toProof}. */
+  readonly #proofs = new Set<string>()
   /** The waits for a renewal that would show a shared address, by key. */
   readonly #renewals = new Map<string, AbortController>()
   readonly #byAddress = new Listeners<void>()
@@ -64,11 +66,12 @@ export class AddressClaims {
    */
   followInstance({ instance, lease }: KnownInstance, onTaken: () => void): () => void {
     const address = hostPort(instance)
+    const own = { address, lease, service: instance.name }
     let isStopped = false
     // One process can offer several services at one address.
     const isRival = (one: Claim) =>
       one.lease !== lease &&
-      (one.service === instance.name ? one.id !== instance.id : !this.#isShared(one, instance.name))
+      (one.service === own.service ? one.id !== instance.id : !this.#isShared(one, own))
     const check = () => {
       if (!isStopped && [...(this.#claims.get(address)?.values() ?? [])].some(isRival)) onTaken()
     }
@@ -157,9 +160,9 @@ export class AddressClaims {
     this.#stopWaiting(key)
   }
 
-  #isShared({ address, service }: Claim, other: string): boolean {
-    if (this.#claims.get(address)!.size > ADDRESS_KEYS_MAX) return true
-    return [service, other].every((name) => this.#sharers.has(`${address} ${name}`))
+  #isShared(a: Holder, b: Holder): boolean {
+    if (this.#claims.get(a.address)!.size > ADDRESS_KEYS_MAX) return true
+    return this.#proofs.has(toProof(a, b.service)) || this.#proofs.has(toProof(b, a.service))
   }
 
   /** Waits for the renewal of each key at an address that a later key of another service puts in doubt. */
@@ -174,7 +177,7 @@ export class AddressClaims {
           one.service !== first.service &&
           one.lease !== first.lease &&
           (this.#byService.has(first.service) || this.#byService.has(one.service)) &&
-          !this.#isShared(one, first.service),
+          !this.#isShared(one, first),
       )
       if (later.length > 0) runInCleanContext(() => void this.#awaitRenewal(key, first, later))
     }
@@ -186,10 +189,10 @@ export class AddressClaims {
     await (first.lease === 0n || waitForRenewal(this.#client, first.lease, controller.signal))
     if (controller.signal.aborted) return
     this.#renewals.delete(key)
-    for (const { address, service } of [first, ...later]) this.#sharers.add(`${address} ${service}`)
-    for (const oldest of this.#sharers) {
-      if (this.#sharers.size <= SHARERS_MAX) break
-      this.#sharers.delete(oldest)
+    for (const { service } of later) this.#proofs.add(toProof(first, service))
+    for (const oldest of this.#proofs) {
+      if (this.#proofs.size <= PROOFS_MAX) break
+      this.#proofs.delete(oldest)
     }
     this.#findSharers(first.address)
   }
@@ -206,7 +209,8 @@ export class AddressClaims {
     if (other === undefined || other.service === service || [lease, 0n].includes(other.lease))
       return
     const isRecent = other.atMs !== undefined && this.#client.clock.now() - other.atMs < RECENT_MS
-    if (!isRecent && !this.#isShared(other, service)) this.#byService.emit(other.service, other.id)
+    if (!isRecent && !this.#proofs.has(toProof(other, service)))
+      this.#byService.emit(other.service, other.id)
   }
 
   #decode(kv: KeyValue): Claim | undefined {
@@ -221,6 +225,11 @@ export class AddressClaims {
       return undefined
     }
   }
+}
+
+/** Says that an instance has renewed its lease after a neighbour had registered its address. */
+function toProof({ address, lease, service }: Holder, neighbour: string): string {
+  return `${address}/${lease}/${service}/${neighbour}`
 }
 
 /** Listeners by name. */

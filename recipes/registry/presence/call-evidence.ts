@@ -10,7 +10,8 @@ import type { KnownInstances } from '../known-instances.js'
 
 /**
  * - `answer`: the instance has responded.
- * - `unclear`: a response that a proxy without an upstream may send too, such as 404.
+ * - `unclear`: a response that a proxy without an upstream may send too, such as 404 or a redirect. It
+ *   counts against an instance only while the registered ones answer.
  * - `none`: the caller has given up the request.
  */
 export type Outcome = 'answer' | 'unclear' | 'failure' | 'none'
@@ -29,7 +30,8 @@ const UNCLEAR_MAX = 10
 /** Returns what the status of an HTTP response says about the instance. */
 export function classifyStatus(status: number): Outcome {
   if (status >= 502 && status <= 504) return 'failure'
-  return status === 404 || status >= 500 ? 'unclear' : 'answer'
+  const isRedirect = status > 300 && status < 400 && status !== 304
+  return isRedirect || status === 404 || status >= 500 ? 'unclear' : 'answer'
 }
 
 /** The evidence of one view. It is kept by object, so it ends when an instance registers again. */
@@ -42,6 +44,9 @@ export class CallEvidence {
   /** The instances whose trial request is pending. */
   readonly #trials = new Set<Instance>()
   readonly #failed = new WeakSet<Instance>()
+  readonly #haveAnswered = new WeakSet<Instance>()
+  /** That of the last response from a registered instance. */
+  #usualOutcome: Outcome = 'answer'
 
   /** @param hasTrials false if the caller may never report an outcome. */
   constructor(known: KnownInstances, hasTrials: boolean, listener: EvidenceListener) {
@@ -53,6 +58,11 @@ export class CallEvidence {
   /** Whether a request has failed since the instance left the registry, or the last one before. */
   hasFailed(instance: Instance): boolean {
     return this.#failed.has(instance)
+  }
+
+  /** Whether an instance has failed, and has not answered any request since it left the registry. */
+  seemsDead(instance: Instance): boolean {
+    return this.#failed.has(instance) && !this.#haveAnswered.has(instance)
   }
 
   /** Whether an instance should get no further request before its trial request has ended. */
@@ -82,6 +92,7 @@ export class CallEvidence {
       if (isTrial) this.#trials.delete(instance)
       const now = this.#known.find(instance.id)
       if (now?.instance !== instance || outcome === 'none') return
+      if (now.listing === 'registered' && outcome !== 'failure') this.#usualOutcome = outcome
       if (now.listing === 'registered')
         this.#failed[outcome === 'failure' ? 'add' : 'delete'](instance)
       else if (outcome === 'failure') this.#fail(instance)
@@ -93,6 +104,8 @@ export class CallEvidence {
   #recordResponse(instance: Instance, outcome: 'answer' | 'unclear', hadFailed: boolean): void {
     this.#listener.onResponse(instance.id)
     if (outcome === 'answer' && hadFailed && this.#failed.has(instance)) this.#forgiveAll()
+    if (outcome === 'answer') this.#haveAnswered.add(instance)
+    else if (this.#usualOutcome !== 'answer' || !this.#known.hasSureInstances) return
     const credit = outcome === 'answer' ? UNCLEAR_MAX : (this.#credits.get(instance) ?? 1) - 1
     if (credit === 0) this.#fail(instance)
     else if (!this.#failed.has(instance)) this.#credits.set(instance, credit)

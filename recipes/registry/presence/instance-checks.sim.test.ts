@@ -142,3 +142,46 @@ test.each(['before', 'after'])(
     expect(list(service)).toBe('a')
   },
 )
+
+test.each([
+  ['unclear', 'a,b'],
+  ['answer', 'b'],
+] as const)(
+  'a 404 in a trial, while the registered instance has an %s outcome, leaves %s',
+  async (usual, left) => {
+    const [a] = [await register('a'), await register('b')]
+    const { service } = await open(true)
+    await loseLeases(a)
+    service.pick({ exclude: ['a'] }).report(usual)
+    service.pick({ exclude: ['b'] }).report('unclear')
+    expect(list(service)).toBe(left)
+  },
+)
+
+test('the last instance stays through a long cut, although its last call has failed', async () => {
+  const a = await register('a')
+  const { service } = await open(true)
+  await loseLeases(a)
+  service.pick().done()
+  service.pick().done('status 503')
+  await sim.run(120_000)
+  expect(list(service)).toBe('a')
+})
+
+test('an address that two services have shared can later be taken from a dead instance', async () => {
+  const { service } = await open(true)
+  const registerNeighbour = (id: string) => register(id, { name: 'users', address: 'shared' })
+  const first = await register('a', { address: 'shared' })
+  await sim.run(2_000)
+  await loseLeases(await registerNeighbour('n'))
+  await loseLeases(first)
+  const second = await register('b', { address: 'shared' })
+  await sim.run(2_000)
+  sim.cut(second)
+  await registerNeighbour('m')
+  await sim.run(500)
+  expect(list(service)).toBe('')
+  const startMs = sim.now
+  await sim.failure(service.using(() => {}, { timeoutMs: 500 }))
+  expect(sim.now - startMs).toBeLessThan(1_000)
+})

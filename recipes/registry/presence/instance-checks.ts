@@ -188,7 +188,8 @@ export class InstanceChecks {
       this.#answering[result === 'answering' ? 'add' : 'delete'](instance)
       this.#reassess(id)
       // Only a caller that would see the errors of a proxy may keep an instance for its open port.
-      if (this.#known.protection.seesResponses && this.#known.find(id)?.presence === 'answering')
+      const isAlive = result === 'answering' && !this.evidence.seemsDead(instance)
+      if (isAlive && this.#known.protection.seesResponses)
         this.#known.extend(id, this.#shared.client.clock.now())
     })
     return () => {
