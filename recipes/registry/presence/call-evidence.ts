@@ -10,11 +10,11 @@ import type { KnownInstances } from '../known-instances.js'
 
 /**
  * - `answer`: the instance has responded.
- * - `unclear`: a response that a proxy without an upstream may send too, such as 404 or a redirect. It
- *   counts against an instance only while the registered ones answer.
+ * - `unclear`: a response that a proxy without an upstream may send too, such as 404.
+ * - `redirect`: an answer if a registered instance redirects too. Otherwise it may lead to an error page.
  * - `none`: the caller has given up the request.
  */
-export type Outcome = 'answer' | 'unclear' | 'failure' | 'none'
+export type Outcome = 'answer' | 'unclear' | 'redirect' | 'failure' | 'none'
 
 /** Receives the conclusions of a {@link CallEvidence}. */
 export interface EvidenceListener {
@@ -30,8 +30,8 @@ const UNCLEAR_MAX = 10
 /** Returns what the status of an HTTP response says about the instance. */
 export function classifyStatus(status: number): Outcome {
   if (status >= 502 && status <= 504) return 'failure'
-  const isRedirect = status > 300 && status < 400 && status !== 304
-  return isRedirect || status === 404 || status >= 500 ? 'unclear' : 'answer'
+  if (status > 300 && status < 400 && status !== 304) return 'redirect'
+  return status === 404 || status >= 500 ? 'unclear' : 'answer'
 }
 
 /** The evidence of one view. It is kept by object, so it ends when an instance registers again. */
@@ -45,8 +45,8 @@ export class CallEvidence {
   readonly #trials = new Set<Instance>()
   readonly #failed = new WeakSet<Instance>()
   readonly #haveAnswered = new WeakSet<Instance>()
-  /** That of the last response from a registered instance. */
-  #usualOutcome: Outcome = 'answer'
+  /** The registered instance that has last responded with a redirect. */
+  #redirecting: Instance | undefined
 
   /** @param hasTrials false if the caller may never report an outcome. */
   constructor(known: KnownInstances, hasTrials: boolean, listener: EvidenceListener) {
@@ -92,21 +92,28 @@ export class CallEvidence {
       if (isTrial) this.#trials.delete(instance)
       const now = this.#known.find(instance.id)
       if (now?.instance !== instance || outcome === 'none') return
-      if (now.listing === 'registered' && outcome !== 'failure') this.#usualOutcome = outcome
+      if (now.listing === 'registered' && outcome === 'redirect') this.#redirecting = instance
       if (now.listing === 'registered')
         this.#failed[outcome === 'failure' ? 'add' : 'delete'](instance)
       else if (outcome === 'failure') this.#fail(instance)
       // The response to an earlier request may have been the instance's last.
-      else if (!wasRegistered) this.#recordResponse(instance, outcome, hadFailed)
+      else if (!wasRegistered) this.#recordResponse(instance, this.#isAnswer(outcome), hadFailed)
     }
   }
 
-  #recordResponse(instance: Instance, outcome: 'answer' | 'unclear', hadFailed: boolean): void {
+  #isAnswer(outcome: Outcome): boolean {
+    const other = this.#redirecting
+    if (outcome !== 'redirect' || other === undefined) return outcome === 'answer'
+    return this.#known.findStored(other.id) === other
+  }
+
+  #recordResponse(instance: Instance, isAnswer: boolean, hadFailed: boolean): void {
     this.#listener.onResponse(instance.id)
-    if (outcome === 'answer' && hadFailed && this.#failed.has(instance)) this.#forgiveAll()
-    if (outcome === 'answer') this.#haveAnswered.add(instance)
-    else if (this.#usualOutcome !== 'answer' || !this.#known.hasSureInstances) return
-    const credit = outcome === 'answer' ? UNCLEAR_MAX : (this.#credits.get(instance) ?? 1) - 1
+    if (isAnswer && hadFailed && this.#failed.has(instance)) this.#forgiveAll()
+    if (isAnswer) this.#haveAnswered.add(instance)
+    // Without a registered instance, dropping those that may be alive could fail all requests.
+    else if (!this.#known.hasSureInstances) return
+    const credit = isAnswer ? UNCLEAR_MAX : (this.#credits.get(instance) ?? 1) - 1
     if (credit === 0) this.#fail(instance)
     else if (!this.#failed.has(instance)) this.#credits.set(instance, credit)
   }

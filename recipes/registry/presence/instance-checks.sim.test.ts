@@ -144,16 +144,18 @@ test.each(['before', 'after'])(
 )
 
 test.each([
-  ['unclear', 'a,b'],
-  ['answer', 'b'],
+  ['unclear', 'unclear', 'b'],
+  ['unclear', 'redirect', 'b'],
+  ['redirect', 'answer', 'b'],
+  ['redirect', 'redirect', 'a,b'],
 ] as const)(
-  'a 404 in a trial, while the registered instance has an %s outcome, leaves %s',
-  async (usual, left) => {
+  'the outcome %s of a trial, after %s from a registered instance, leaves %s',
+  async (outcome, usual, left) => {
     const [a] = [await register('a'), await register('b')]
     const { service } = await open(true)
     await loseLeases(a)
     service.pick({ exclude: ['a'] }).report(usual)
-    service.pick({ exclude: ['b'] }).report('unclear')
+    service.pick({ exclude: ['b'] }).report(outcome)
     expect(list(service)).toBe(left)
   },
 )

@@ -36,6 +36,8 @@ export class Caller {
   readonly #failed = new Set<string>()
   readonly #proxyErrors = new Map<string, number>()
   readonly #returned = new Set<string>()
+  /** The views that broke a rule at the last check. */
+  readonly #suspected = new Set<Service>()
   readonly #linkCutMs = new Map<string, number>()
   #storeCutMs = Number.NEGATIVE_INFINITY
   /** For each service, its last facts and since when they hold. */
@@ -81,7 +83,10 @@ export class Caller {
         ...{ isStable, pickable, seesResponses: this.#seesResponses },
         ...{ proxyErrors: this.#proxyErrors, returned: this.#returned },
       })
-      if (broken !== undefined)
+      // The caller can hear of a deletion a moment before the observer, whose facts then change.
+      const isEarly = broken?.startsWith('D1 ') && !this.#suspected.has(view)
+      this.#suspected[broken === undefined ? 'delete' : 'add'](view)
+      if (broken !== undefined && !isEarly)
         return `${this.process.name} picks from [${[...pickable]}]: ${broken}`
     }
     return undefined
