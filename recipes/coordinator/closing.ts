@@ -9,8 +9,8 @@
  * 6. Abort the signals of the locks. Keep the keys of running callbacks until the last second.
  * 7. Return the items, and revoke the leases, which frees whatever is left.
  *
- * A callback that has called `close()` may be awaiting it. Step 3 does not wait for such a callback,
- * and if it outlasts step 2, the time limit starts again; see core/callbacks/own-close.ts.
+ * A callback that has called `close()` may be awaiting it. If it outlasts step 2, the call resolves
+ * after the leaders have had their time, and the time limit starts again; see core/callbacks/own-close.ts.
  */
 
 import {
@@ -19,12 +19,12 @@ import {
   promiseWithResolvers,
   runInCleanContext,
 } from '../../client/internal.js'
-import { type Callback, STOP_TIMEOUT_MS } from '../core/callbacks/callback.js'
+import { STOP_TIMEOUT_MS } from '../core/callbacks/callback.js'
 import { waitForClosing } from '../core/callbacks/context.js'
 import { OTHERS_WAIT_MS, OwnClose } from '../core/callbacks/own-close.js'
 import type { RunningWork } from '../core/callbacks/running-work.js'
 import { describeCallback, type Owner } from '../core/owner.js'
-import { CHECK_INTERVAL_MS, waitAtMost } from '../core/waiting/time-limit.js'
+import { waitAtMost, waitUntil } from '../core/waiting/time-limit.js'
 import type { Registry } from '../registry/registry.js'
 import { ClosingCalls } from './closing-calls.js'
 import type { SessionGroups } from './session-groups.js'
@@ -54,17 +54,19 @@ export class Closing {
   readonly #owner: Owner
   readonly #deps: ClosingDependencies
   readonly #reserveMs: number
+  /** The time for the steps 1 and 2, in milliseconds. */
+  readonly #drainMs: number
   readonly #drained = promiseWithResolvers<void>()
   readonly #closeCalled = promiseWithResolvers<void>()
   readonly #closed: Promise<void>
-  /** The time that {@link #extend} adds, in milliseconds. Zero once it has done so. */
-  #extensionMs: number
+  #resignedAtMs: number | undefined
+  #isExtended = false
 
   constructor(owner: Owner, deps: ClosingDependencies, timeoutMs: number) {
     this.#owner = owner
     this.#deps = deps
     this.#reserveMs = Math.min(RESERVE_MS_MAX, timeoutMs / 4)
-    this.#extensionMs = OTHERS_WAIT_MS + Math.max(timeoutMs - 2 * this.#reserveMs, STOP_TIMEOUT_MS)
+    this.#drainMs = timeoutMs - 2 * this.#reserveMs
     owner.phase = 'draining'
     owner.closesAtMs = owner.client.clock.now() + timeoutMs
     this.#closed = runInCleanContext(() => Promise.resolve().then(() => this.#close()))
@@ -112,12 +114,10 @@ export class Closing {
     )
     await this.#settle(leaving, this.#reserveMs)
     const drainMs = this.#getLeftMs(2)
-    const { parts } = owner
-    const draining = parts.map(async (part) => part.drain?.(drainMs))
+    const draining = owner.parts.map(async (part) => part.drain?.(drainMs))
     const drained = this.#settleBefore(draining, 2)
-    // Queues and crons have names, and servers do not.
-    const requests = Promise.allSettled(draining.filter((_, i) => !parts[i]!.named))
-    await this.#waitForOthers(drained, requests)
+    await waitAtMost(owner.client, drained, drainMs)
+    this.#resignedAtMs = owner.client.clock.now()
     const resigning = owner.parts.map(async (part) => part.resign?.())
     await this.#settleBefore([...resigning, drained], 1)
     await this.#settleBefore([calls.wait('listener')], 1)
@@ -163,25 +163,28 @@ export class Closing {
       )
   }
 
-  /** Waits for step 2, or until it waits only for items and ticks that have called `close()`. */
-  async #waitForOthers(drained: Promise<unknown>, requests: Promise<unknown>): Promise<void> {
-    const { client, running } = this.#owner
-    const close = OwnClose.of(this.#owner, client, () => running.list())
-    while (!(await waitAtMost(client, drained, CHECK_INTERVAL_MS))) {
-      const handlers = running.list().filter(isHandler)
-      if (handlers.length > 0 && handlers.every((one) => close.isCalledBy(one)))
-        return void (await Promise.race([drained, requests]))
-    }
-  }
-
   /** Lets the callbacks' own calls to `close()` resolve, and gives the callbacks their time again. */
   #extend(): void {
     const owner = this.#owner
+    const { client, closesAtMs } = owner
     const running = owner.running.list().filter(({ isRunning }) => isRunning)
-    for (const close of new Set(running.flatMap(OwnClose.listFor))) close.markDue()
-    if (!running.some((callback) => callback.hasMoreTime(this.#extensionMs))) return
-    owner.closesAtMs += this.#extensionMs
-    this.#extensionMs = 0
+    const closes = [...new Set(running.flatMap(OwnClose.listFor))]
+    if (closes.length === 0) return
+    // The program may exit when a call resolves, and its caller may have kept the leaders until now.
+    const leaders = running.filter(
+      (one) => one.work.kind === 'leader' && !closes.some((close) => close.isCalledBy(one)),
+    )
+    const nowMs = client.clock.now()
+    const leftMs = (this.#resignedAtMs ?? nowMs) + this.#drainMs - nowMs
+    const leadersMs = leaders.length > 0 ? Math.max(0, leftMs) : 0
+    const haveStopped = () => leaders.every((one) => one.isDue || !one.isRunning)
+    void waitUntil(client, haveStopped, leadersMs).then(() => {
+      for (const close of closes) close.markDue(closesAtMs)
+    })
+    const moreMs = OTHERS_WAIT_MS + Math.max(this.#drainMs, STOP_TIMEOUT_MS)
+    if (this.#isExtended || !running.some((callback) => callback.hasMoreTime(moreMs))) return
+    owner.closesAtMs += leadersMs + moreMs
+    this.#isExtended = true
   }
 
   /** Waits for the steps until `reserves` are left of the time limit, which may move meanwhile. */
@@ -208,10 +211,6 @@ export class Closing {
       client.log?.warn(`A step in closing the coordinator failed: ${messageOf(error)}`)
     return Promise.all(steps.map((step) => step.catch(report)))
   }
-}
-
-function isHandler({ work }: Callback): boolean {
-  return work.kind === 'item' || work.kind === 'tick'
 }
 
 function listSome(labels: readonly string[]): string {

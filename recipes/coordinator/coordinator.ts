@@ -607,9 +607,10 @@ export class Coordinator implements AsyncDisposable {
    * It logs what does not finish in time, and does not reject for it. Idempotent.
    *
    * Called from a running callback of this coordinator, or from a timer or promise that such a
-   * callback has created, it waits for that callback too. If that one is still running 5 s before the
-   * time limit, the call waits up to 5 s more for the others and resolves. The time limit then starts
-   * again, so that callbacks which await the call can still finish.
+   * callback has created, it waits for that callback too. If code awaits the call or has called its
+   * `then`, and that callback is still running 5 s before the time limit, no handler is aborted yet.
+   * The call waits for the others until the limit, gives the leaders their time, and resolves. The time
+   * limit then starts again, so that callbacks which await the call can still finish.
    *
    * A later call waits for the first one.
    *
@@ -620,10 +621,15 @@ export class Coordinator implements AsyncDisposable {
    * @param options.timeoutMs in milliseconds. Default: the option `closeTimeoutMs`.
    * @throws {ConclaveError} `invalid-argument`.
    */
-  async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
-    checkOptionNames(options, { timeoutMs: true })
-    const timeoutMs = checkPositiveMs(options.timeoutMs ?? this.#owner.closeTimeoutMs, 'timeoutMs')
-    await this.#startClosing(timeoutMs).finish()
+  close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
+    // An async method would wait for the promise, which only the program may do.
+    try {
+      checkOptionNames(options, { timeoutMs: true })
+      const timeoutMs = options.timeoutMs ?? this.#owner.closeTimeoutMs
+      return this.#startClosing(checkPositiveMs(timeoutMs, 'timeoutMs')).finish()
+    } catch (error) {
+      return Promise.reject(error)
+    }
   }
 
   /**

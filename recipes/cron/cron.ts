@@ -566,7 +566,8 @@ export class Cron implements AsyncDisposable {
    *
    * Called from a handler that is still running after `drainMs`, it aborts no handler yet. It waits up
    * to 5 s more for the others and resolves, and all handlers then have `drainMs` again. A handler may
-   * thus await this call, but that takes the whole `drainMs`.
+   * thus await this call, but that takes the whole `drainMs`. This applies only if code awaits the
+   * call or has called its `then`.
    *
    * While the node closes, its handlers can still put and trigger jobs. A run that is aborted and
    * not repeated has the outcome `aborted`.

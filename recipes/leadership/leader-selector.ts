@@ -295,17 +295,18 @@ export class LeaderSelector implements AsyncDisposable {
    * Aborts the callback's signal, waits for the callback to finish, and closes the session. The
    * next candidate then becomes the leader. Idempotent.
    *
-   * Called from the callback, it waits up to `stopTimeoutMs` for that callback. It then resolves, and
-   * the callback has that time again. The callback may thus await it, but delays the next leader.
+   * Called from the callback, it waits up to `stopTimeoutMs` for that callback. If code awaits the
+   * call or has called its `then`, it then resolves, and the callback has that time again. The callback
+   * may thus await it, but delays the next leader.
    *
    * @throws {WorkStuckError} if the callback is still running after `stopTimeoutMs`. This process
    *   no longer leads by then.
    */
-  async close(): Promise<void> {
+  close(): Promise<void> {
     this.#closeController.abort(createStoppedError())
     const closing = this.#pending.finishAfter(0, () => this.#running?.catch(() => {}))
-    await waitForClosing(this, this.#client, closing, () => this.#callbacks)
-    if (this.#stuckError !== undefined) throw this.#stuckError
+    const closed = closing.then(() => this.#stuckError && Promise.reject(this.#stuckError))
+    return waitForClosing(this, this.#client, closed, () => this.#callbacks)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -18,7 +18,7 @@
  * | the work is lost, and it is a leader that has taken its signal | `stopMs` |
  * | its coordinator closes, and it is such a leader with a `stopMs` of its own | `stopMs` |
  *
- * These limits come later once a callback has closed its own recipe; see own-close.ts.
+ * These limits come later if a callback may be awaiting the `close()` of its own recipe; see own-close.ts.
  */
 
 import { setMaxListeners } from 'node:events'

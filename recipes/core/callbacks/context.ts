@@ -2,7 +2,9 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Keyspace } from '../../../client/index.js'
+import { promiseWithResolvers } from '../../../client/internal.js'
 import { isPromise } from '../checks/promises.js'
+import { ObservedPromise } from './observed-promise.js'
 import { type AwaitedCallback, OwnClose } from './own-close.js'
 
 /** A call of a callback or listener. Calls nest, as when a job takes a lock. */
@@ -69,7 +71,8 @@ export function exemptCaller<T>(closing: Promise<T>): Promise<T> {
 
 /**
  * Returns the promise for a call to a recipe's `close()`. If the caller is one of the recipe's own
- * callbacks, the promise may resolve before that callback has ended; see own-close.ts.
+ * callbacks, and code waits for the promise, it may resolve before that callback has ended; see
+ * own-close.ts. Return it to the program as it is, since an `async` method would wait for it.
  *
  * @param listCallbacks returns the callbacks for which closing still waits.
  */
@@ -81,7 +84,8 @@ export function waitForClosing(
 ): Promise<void> {
   const own = listCallersOf(recipe)
   if (own.length === 0) return exemptCaller(closing)
-  const call = OwnClose.of(recipe, client, listCallbacks).call(closing, own, listCallers())
-  // The program gets a promise of its own, so that Node reports it if unhandled.
-  return exemptCaller(call).then()
+  const all = listCallers()
+  const early = promiseWithResolvers<void>()
+  const onWait = () => OwnClose.of(recipe, client, listCallbacks).add(own, all, early.resolve)
+  return ObservedPromise.of(exemptCaller(Promise.race([closing, early.promise])), onWait)
 }

@@ -76,6 +76,7 @@ describe.each<[string, Start]>([
 ])('%s', (_, start) => {
   type Tools = {
     signal: AbortSignal
+    recipe: Closable
     close(): Promise<void>
     closeOnce(): Promise<void>
     sleep(ms: number): Promise<void>
@@ -83,7 +84,7 @@ describe.each<[string, Start]>([
   type Body = (tools: Tools) => Promise<unknown>
 
   /** Returns what happened in which order, and which work counts as done. */
-  async function run(first: Body, second: Body, limit: Limit = {}) {
+  async function run(first: Body, second: Body, limit: Limit = {}, ms = 55_000) {
     const { app, sleep } = sim.createInstance('a')
     const events: string[] = []
     const bodies = Object.entries({ first, second })
@@ -93,11 +94,11 @@ describe.each<[string, Start]>([
     const work: Work = async ({ signal }) => {
       const [name, body] = bodies.shift()!
       await sleep(1_000)
-      await body({ signal, close, closeOnce, sleep })
+      await body({ signal, recipe: started.recipe, close, closeOnce, sleep })
       events.push(signal.aborted ? `${name} aborted` : name)
     }
     const started = await sim.settle(start(app, work, limit))
-    await sim.run(55_000)
+    await sim.run(ms)
     const done = await sim.settle(started.listDone())
     return { events, doneCount: done.filter(Boolean).length }
   }
@@ -113,6 +114,32 @@ describe.each<[string, Start]>([
   test('and works on: the call waits for all', async () => {
     const events = ['second', 'first', 'closed']
     expect(await run(worksOn(9_000), ({ sleep }) => sleep(4_000))).toEqual({ events, doneCount: 2 })
+  })
+
+  test.each([
+    [{}, 25_000],
+    [{ handlerTimeoutMs: 2_000 }, 4_000],
+  ])('and ignores the result, with %j: both signals abort within %d ms', async (limit, ms) => {
+    const obeys: Body = ({ signal }) => waitForAbort(signal)
+    const closes: Body = (tools) => {
+      void tools.recipe.close()
+      tools.recipe.close().catch(() => {})
+      return obeys(tools)
+    }
+    const { events } = await run(closes, obeys, limit, ms)
+    expect(events.sort()).toEqual(['first aborted', 'second aborted'])
+  })
+
+  test('and awaits that later, with a catch: both count', async () => {
+    const awaitsLater: Body = async ({ recipe, sleep }) => {
+      const closed = recipe.close().catch(() => {})
+      await sleep(3_000)
+      await closed
+    }
+    expect(await run(awaitsLater, async () => {})).toEqual({
+      events: ['second', 'first'],
+      doneCount: 2,
+    })
   })
 
   test('and awaits that: the call waits for the other, and both count', async () => {
@@ -172,14 +199,59 @@ describe.each([undefined, 2_000])('a leader with a stopTimeoutMs of %p', (stopTi
   })
 })
 
-describe('a handler that awaits the close() of its coordinator', () => {
+test('a leader that ignores the result of close() has its stopTimeoutMs only once', async () => {
+  const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
+  const next = new Promise((resolve) => {
+    const work: Work = () => {
+      b.app.lead('x', resolve)
+      selector.close().catch(() => {})
+      return new Promise(() => {})
+    }
+    const selector = a.app.lead('x', work, { stopTimeoutMs: 2_000 })
+  })
+  expect(await sim.time(next)).toBeLessThan(4_000)
+})
+
+test('a close() with a short limit that a callback has called resolves by that limit', async () => {
+  const { app } = sim.createInstance('a')
+  const hang = () => new Promise(() => {})
+  void app.lock('x', hang)
+  const closed = new Promise((resolve) => {
+    void app.lock('y', () => app.close({ timeoutMs: 3_000 }).then(resolve).then(hang))
+  })
+  expect(await sim.time(closed)).toBeLessThan(3_500)
+})
+
+describe('a handler that calls the close() of its coordinator', () => {
   async function handle(work: (instance: ReturnType<typeof sim.createInstance>) => unknown) {
     const instance = sim.createInstance('a')
     instance.app.queue('q').consume(() => work(instance))
     return sim.settle(sim.createInstance('b').app.queue('q').run(1))
   }
 
-  test('does not use up the time of a leader', async () => {
+  test('keeps the leader while it works on', async () => {
+    const result = await handle(async ({ app, sleep }) => {
+      const selector = app.lead('x', ({ signal }) => waitForAbort(signal))
+      await sleep(500)
+      void app.close().then(() => {})
+      await sleep(15_000)
+      return selector.leads
+    })
+    expect([result, sim.logged]).toEqual([true, []])
+  })
+
+  test('finishes after awaiting it, although a leader never returns', async () => {
+    const result = await handle(async ({ app, sleep }) => {
+      app.lead('x', () => new Promise(() => {}))
+      await sleep(500)
+      await app.close()
+      await sleep(15_000)
+      return 'done'
+    })
+    expect(result).toBe('done')
+  })
+
+  test('does not use up the time of a leader by awaiting it', async () => {
     const result = await handle(async ({ app, sleep }) => {
       let hasFinished = false
       app.lead('x', async ({ signal }) => {
@@ -194,7 +266,7 @@ describe('a handler that awaits the close() of its coordinator', () => {
     expect([result, sim.logged]).toEqual([true, []])
   })
 
-  test('can do so as a framework does, and take a lock afterwards', async () => {
+  test('can await it as a framework does, and take a lock afterwards', async () => {
     const result = await handle(async ({ app }) => {
       await app.drain()
       await app.close()

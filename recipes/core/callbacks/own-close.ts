@@ -1,9 +1,10 @@
 /**
  * Handles callbacks that call the `close()` of their own recipe, which waits for them.
  *
- * A caller may be awaiting the call, or may be working on, and it may have shared the promise with the
- * recipe's other callbacks. These look alike. While a caller runs, no limit therefore stops any of
- * them. When their time is up, the call resolves, and their time starts again.
+ * A call counts only once code waits for its promise. The caller may then be awaiting it, or may be
+ * working on, and it may have shared the promise with the recipe's other callbacks. These look alike.
+ * While a caller runs, no limit therefore stops any of them. When their time is up, the call resolves,
+ * and their time starts again.
  */
 
 import type { Keyspace } from '../../../client/index.js'
@@ -39,7 +40,8 @@ export class OwnClose {
   readonly #early = promiseWithResolvers<void>()
   #resolvedAtMs: number | undefined
   #isWatching = false
-  #isDue = false
+  /** When the wait for the others ends at the latest. Set when the time of all callbacks is up. */
+  #endMs: number | undefined
 
   private constructor(client: Keyspace, listCallbacks: () => readonly AwaitedCallback[]) {
     this.#client = client
@@ -69,22 +71,21 @@ export class OwnClose {
   }
 
   /**
-   * Returns the promise for a call. It resolves early only while one of its own callers runs.
+   * Adds a call for which code waits. It resolves early only while one of its own callers runs.
    *
    * @param own the recipe's callbacks that have started the current code.
    * @param all these, and the callbacks of other recipes.
    */
-  call(closing: Promise<void>, own: readonly Awaiter[], all: readonly Awaiter[]): Promise<void> {
+  add(own: readonly Awaiter[], all: readonly Awaiter[], resolve: () => void): void {
     for (const caller of own) this.#callers.add(caller)
     for (const caller of all) byCaller.set(caller, (byCaller.get(caller) ?? new Set()).add(this))
     if (!this.#isWatching) void this.#resolveWhenDue()
-    const early = () => (own.some(({ isRunning }) => isRunning) ? undefined : closing)
-    return Promise.race([closing, this.#early.promise.then(early)])
+    void this.#early.promise.then(() => own.some(({ isRunning }) => isRunning) && resolve())
   }
 
-  /** Ends the time of all callbacks. */
-  markDue(): void {
-    this.#isDue = true
+  /** Ends the time of all callbacks. The calls resolve by `endMs`, on the client's monotonic clock. */
+  markDue(endMs: number): void {
+    this.#endMs ??= endMs
   }
 
   /** Whether a limit has to wait: for the calls to resolve, and then for `ms` milliseconds. */
@@ -98,13 +99,14 @@ export class OwnClose {
       this.#listCallbacks().every(isMet)
     const wait = (isMet: () => boolean, ms: number) =>
       waitUntil(this.#client, () => !this.hasRunningCaller || isMet(), ms)
-    const isDue = () => this.#isDue || areAll((one) => one.isDue || !one.isRunning)
+    const isDue = () => this.#endMs !== undefined || areAll((one) => one.isDue || !one.isRunning)
+    const isLate = () => this.#endMs !== undefined && this.#client.clock.now() >= this.#endMs
     // The program may exit when the call resolves, so the others' outcomes should be stored by then.
     const isSettled = (one: AwaitedCallback) =>
       one.isRunning ? this.isCalledBy(one) : one.state === 'ended'
     this.#isWatching = true
     await wait(isDue, Number.POSITIVE_INFINITY)
-    await wait(() => areAll(isSettled), OTHERS_WAIT_MS)
+    await wait(() => isLate() || areAll(isSettled), OTHERS_WAIT_MS)
     this.#isWatching = false
     if (!this.hasRunningCaller) return
     this.#resolvedAtMs ??= this.#client.clock.now()

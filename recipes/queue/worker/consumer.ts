@@ -320,7 +320,8 @@ export class Consumer<T = unknown> implements AsyncDisposable {
    *
    * Called from a handler that is still running after `drainMs`, it aborts no handler yet. It waits up
    * to 5 s more for the others and resolves, and all handlers then have `drainMs` again. A handler may
-   * thus await this call, but that takes the whole `drainMs`.
+   * thus await this call, but that takes the whole `drainMs`. This applies only if code awaits the
+   * call or has called its `then`.
    *
    * A warning is logged if items are returned, and another one names each item that closes have
    * interrupted 3 times or more.
