@@ -6,6 +6,11 @@ umask 077
 step=$1 data=$(readlink -m "$2") backups=$3
 shift 3
 
+# Broken storage for backups must not prevent a restore from a file.
+sync_backups() {
+  [ ! -d "$backups" ] || sync -f "$backups" || true
+}
+
 case $step in
   list) [ ! -e "$backups" ] || ls "$backups" ;;
   read) cat "$backups/$1" ;;
@@ -27,19 +32,21 @@ case $step in
     mkdir -p "$data"
     mv -T "$data" "$data.before-$1"
     mv -T "$data.restored" "$data"
-    # Broken storage for backups must not prevent a restore from a file.
     [ -z "$backups" ] || { mkdir -p "$backups" && touch "$backups/$2"; } || true
+    sync_backups
     sync -f "$data"
     echo "$data.before-$1"
     ;;
   # TIME REVISION. Backups from that revision on have the restored data.
   undo)
     [ -z "$backups" ] || rm -f "$backups/restored-$1"-*.mark || true
+    sync_backups
     [ -e "$data.before-$1" ] || exit 0
     for file in "${backups:-/nonexistent}"/*-r*[0-9].db; do
       revision=${file##*-r}
       if [ "${revision%.db}" -ge "$2" ] 2>/dev/null; then mv "$file" "$file.undone" || true; fi
     done
+    sync_backups
     [ ! -e "$data" ] || mv -T "$data" "$data.undone-$1"
     mv -T "$data.before-$1" "$data"
     sync -f "$data"

@@ -17,14 +17,25 @@ fail() {
 . ./service.sh
 settings="conclave.env $service_file"
 
-# FROM TO FILES. A running member sees either the old or the new version of each file.
+# FROM TO FILES. Each file has either its old or its new version, even after a power cut. A sync that
+# takes no arguments, as on macOS, ignores them and writes all files.
 copy_files() (
   install -d -m 750 -g "$owner" $etc "$2" $etc/.new
   umask 027
   for file in $3; do tr -d '\r' <"$1/$file" >"$etc/.new/$file"; done
   cd $etc/.new
   chgrp "$owner" $3
+  sync $3
   mv $3 "$2"
+  sync "$2" $etc $etc/..
+)
+
+# FILE COMMAND. Replaces a file durably with the output of a command, and keeps its owner and mode.
+replace_file() (
+  file=$1
+  shift
+  { [ ! -e "$file" ] || cp -p "$file" "$file.new"; } && "$@" >"$file.new" &&
+    sync "$file.new" && mv "$file.new" "$file" && sync "$(dirname "$file")"
 )
 
 is_installed() {
@@ -44,14 +55,17 @@ prepare_member() {
     [ -s "$file" ] || fail "the member's folder lacks $file. If the member has run, copy it back from $etc."
   done
   if [ -e $etc/key.pem ]; then
-    is_installed key.pem || [ "$(print_identity conclave.env)" = "$(print_identity $etc/conclave.env)" ] ||
+    # With the scripts of 0.5, a power cut could leave the files empty.
+    [ ! -s $etc/key.pem ] || is_installed key.pem ||
+      [ "$(print_identity conclave.env)" = "$(print_identity $etc/conclave.env)" ] ||
       fail "$etc/key.pem is the key of another member. To replace that member, stop it, and move $etc and /var/lib/conclave away."
   elif [ -e /var/lib/conclave/data ]; then
     fail '/var/lib/conclave/data belongs to another cluster. Stop its member, and move the directory away.'
   fi
   prepare_service
   install -d -m 700 -o "$owner" -g "$owner" /var/lib/conclave
-  install -d -m 700 -o "$owner" -g "$owner" /var/backups/conclave ||
+  sync /var/lib/conclave /var/lib/conclave/..
+  { install -d -m 700 -o "$owner" -g "$owner" /var/backups/conclave && sync /var/backups/conclave /var/backups/conclave/..; } ||
     echo "Warning: make sure that the user $owner can write to /var/backups/conclave." >&2
 }
 
@@ -71,6 +85,7 @@ configure() {
     copy_files $etc $etc/.previous "$settings"
   fi
   rm -f $etc/started
+  sync $etc
   use_settings .next
 }
 
@@ -100,7 +115,9 @@ print_setting() {
 
 # Keeps a member with an empty disk from founding a second cluster.
 mark_founded() {
-  sed -i -E "s/^([[:space:]]*$state[[:space:]]*=[[:space:]]*[\"']?)new/\1existing/" "$@"
+  for file; do
+    replace_file "$file" sed -E "s/^([[:space:]]*$state[[:space:]]*=[[:space:]]*[\"']?)new/\1existing/" "$file"
+  done
 }
 
 # Waits for the log, which a member creates at its first start without the others.
@@ -176,7 +193,7 @@ while [ $# -gt 0 ]; do
     revert) if [ ! -e $etc/started ] && [ -e $etc/.previous ]; then use_settings .previous; fi ;;
     start) start_service ;;
     wait) wait_for_service ;;
-    record) shift && echo "$1" >$etc/started ;;
+    record) shift && replace_file $etc/started echo "$1" ;;
     stop) stop_service ;;
     restart)
       check_majority

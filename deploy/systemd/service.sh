@@ -10,12 +10,19 @@ prepare_service() {
 }
 
 install_service() {
-  install -m 644 /etc/conclave/conclave.service /etc/systemd/system/conclave.service
+  unit=/etc/systemd/system/conclave.service
+  install -m 644 /etc/conclave/conclave.service $unit.new
+  sync $unit.new
+  mv $unit.new $unit
+  sync /etc/systemd/system
   systemctl daemon-reload
 }
 
 start_service() {
   systemctl enable --quiet conclave
+  for link in /etc/systemd/system/*/conclave.service; do
+    [ ! -L "$link" ] || sync "$(dirname "$link")" /etc/systemd/system
+  done
   systemctl start --no-block conclave
 }
 

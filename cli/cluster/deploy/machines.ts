@@ -147,7 +147,7 @@ export class Machines implements Platform {
         if (!this.#isCompose || path.startsWith('/etc/conclave/'))
           await this.#runOn(member, `find ${path}`, `${AS_ROOT} ${toCommandLine('ls', path)}`)
       const pack = toCommandLine('tar', '-C', member.path, '-chf', '-', '.')
-      const line = `${pack} | ${toCommandLine('run_on', member.id, INSTALL)}`
+      const line = `${pack} | ${toCommandLine('run_on', member.id, withSync(member, INSTALL))}`
       this.#status.set(member, (await this.#shell.run('install', line)).split(/\s+/))
     }
     failed.push(...(await listFailing([...lists.keys()], install)))
@@ -193,12 +193,22 @@ If a machine is lost for good, move its folder out of members; "conclave init --
   }
 
   async #run(member: MemberSettings, ...steps: string[]): Promise<void> {
-    await this.#runOn(member, `run the step "${steps[0]}"`, toMemberCommand(...steps))
+    await this.#runOn(
+      member,
+      `run the step "${steps[0]}"`,
+      withSync(member, toMemberCommand(...steps)),
+    )
   }
 
   #runOn({ id }: MemberSettings, action: string, line: string, streams?: Streams) {
     return this.#shell.run(`${action} on ${id}`, toCommandLine('run_on', id, line), streams)
   }
+}
+
+/** Makes the files of a command durable, which the `member.sh` of 0.4 and 0.5 does not do. */
+function withSync({ path }: MemberSettings, line: string): string {
+  const syncs = /^ *sync /m.test(readFileSync(join(path, 'member.sh'), 'utf8'))
+  return syncs ? line : `${line} && ${AS_ROOT} sync -f /etc/conclave /etc/conclave/..`
 }
 
 function toMemberCommand(...words: string[]): string {

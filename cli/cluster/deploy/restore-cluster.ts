@@ -10,14 +10,13 @@ import { existsSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { syncDirectory } from '../../../client/host/files/file-system.js'
 import { messageOf } from '../../../client/thrown-value.js'
 import { formatInitialCluster } from '../../../server/config/initial-cluster.js'
 import { formatUtcStamp, formatUtcTime } from '../../../server/host/log/utc-time.js'
 import type { CliContext } from '../../core/cli-context.js'
 import { askToConfirm } from '../../core/input/confirmation.js'
 import { createInterruptSignal } from '../../core/interruption.js'
-import { type ClusterFolder, writeFiles } from '../setup/cluster-folder.js'
+import { type ClusterFolder, removePath, writeFiles } from '../setup/cluster-folder.js'
 import {
   type Backup,
   describeBackup,
@@ -244,7 +243,7 @@ class ClusterRestore {
 
   async #record(journal: Journal): Promise<Journal> {
     if (journal.ids.length > 0) await writeFiles(this.#path, { [JOURNAL]: JSON.stringify(journal) })
-    else await rm(join(this.#path, JOURNAL), { force: true }).then(() => syncDirectory(this.#path))
+    else await removePath(join(this.#path, JOURNAL))
     return journal
   }
 }

@@ -17,6 +17,7 @@ import { mkdir, mkdtemp, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { sleep } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
+import { syncDirectory } from '../../../client/host/files/file-system.js'
 import { ConfigError } from '../../../server/config/config.js'
 import {
   type CertificateSpec,
@@ -172,19 +173,19 @@ export async function updateFile(
 export async function writeFiles(folder: string, files: Files): Promise<void> {
   for (const [name, text] of Object.entries(files)) {
     const path = join(folder, name)
-    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    await makeFolder(dirname(path))
     await updateFile(path, async () => text)
   }
 }
 
 /**
- * Creates a folder with all of these files, or with none.
+ * Creates a folder durably with all of these files, or with none.
  *
  * @throws a system error if the folder exists and is not empty.
  */
 export async function createFolder(path: string, files: Files): Promise<void> {
   const parent = dirname(resolve(path))
-  await mkdir(parent, { recursive: true, mode: 0o700 })
+  await makeFolder(parent)
   const unfinished = await mkdtemp(join(parent, '.unfinished-'))
   try {
     await writeFiles(unfinished, files)
@@ -193,4 +194,19 @@ export async function createFolder(path: string, files: Files): Promise<void> {
   } finally {
     await rm(unfinished, { recursive: true, force: true })
   }
+  await syncDirectory(parent)
+}
+
+/** Removes a file or a folder durably, if it exists. @throws system errors. */
+export async function removePath(path: string): Promise<void> {
+  await rm(path, { recursive: true, force: true })
+  if (existsSync(dirname(path))) await syncDirectory(dirname(path))
+}
+
+/** Creates a folder and its parents durably, if they are missing. */
+async function makeFolder(path: string): Promise<void> {
+  if (existsSync(path) || dirname(path) === path) return
+  await makeFolder(dirname(path))
+  await mkdir(path, { recursive: true, mode: 0o700 })
+  await syncDirectory(dirname(path))
 }

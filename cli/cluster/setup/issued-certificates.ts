@@ -5,8 +5,8 @@
  */
 
 import { existsSync, readFileSync } from 'node:fs'
-import { appendFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { syncDirectory, syncFile, withFile } from '../../../client/host/files/file-system.js'
 import type { CertificateId } from '../../../server/host/tls/revocation-list.js'
 import type { ClusterFolder } from './cluster-folder.js'
 import { findCertificate, listHolders, readId } from './holders.js'
@@ -43,6 +43,11 @@ export async function recordIssued(
       return cert === undefined ? [] : toLine({ ...readId(cert), holder })
     })
     .filter((line) => !recorded.has(line))
-  // The empty line ends one that a full disk or an editor has left open.
-  if (lines.length > 0) await appendFile(toPath(folder), `\n${lines.join('')}`, { mode: 0o600 })
+  if (lines.length === 0) return
+  await withFile(toPath(folder), 'a', async (file) => {
+    // The empty line ends one that a full disk or an editor has left open.
+    await file.appendFile(`\n${lines.join('')}`)
+    await syncFile(file)
+  })
+  await syncDirectory(dirname(toPath(folder)))
 }

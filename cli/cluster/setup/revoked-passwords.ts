@@ -5,12 +5,11 @@
  */
 
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CliContext } from '../../core/cli-context.js'
 import { CliError, toCliError } from '../../core/cli-error.js'
 import { connectAsRoot } from './admin-files.js'
-import { type ClusterFolder, writeFiles } from './cluster-folder.js'
+import { type ClusterFolder, removePath, writeFiles } from './cluster-folder.js'
 import { isService, toShortName } from './holders.js'
 import { readIssued } from './issued-certificates.js'
 import { formatDeployCommand, formatForwardCommand } from './next-steps.js'
@@ -62,7 +61,7 @@ export async function setDuePasswords(
   } finally {
     client.close()
   }
-  await rm(join(folder.path, MARK), { force: true })
+  await removePath(join(folder.path, MARK))
 }
 
 async function choosePasswords(folder: ClusterFolder): Promise<Map<string, string>> {

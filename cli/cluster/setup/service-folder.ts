@@ -2,11 +2,10 @@
 
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { join, posix, resolve } from 'node:path'
 import type { KeyPair } from '../../../server/host/tls/files.js'
 import { CliError, ExitCode } from '../../core/cli-error.js'
-import { type ClusterFolder, createFolder, issueFiles } from './cluster-folder.js'
+import { type ClusterFolder, createFolder, issueFiles, removePath } from './cluster-folder.js'
 import { findCertificate, listHolders, readId } from './holders.js'
 import { readIssued, recordIssued } from './issued-certificates.js'
 import { writeRevocations } from './revocations.js'
@@ -123,7 +122,7 @@ export class ServiceFolder {
         `Run "conclave certs revoke ${this.#holder}" before you restore an older backup.`,
       )
     }
-    await rm(this.path, { recursive: true, force: true })
+    await removePath(this.path)
     return warnings
   }
 

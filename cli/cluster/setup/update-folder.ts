@@ -20,6 +20,9 @@ const RELEASED_DIGESTS = [
   '40b430f9fd4b859c', // kubernetes-secure/platform.sh
   '7228228c48df5388', // cluster/member.sh of 0.4
   'ed0a7c09b7700b26', // compose/service.sh of 0.4
+  '423f78dcb13500a0', // cluster/data.sh of 0.4 and 0.5
+  '569a3f0d4d8b020a', // systemd/service.sh of 0.4 and 0.5
+  'f88e7be4109aca33', // cluster/member.sh of 0.5
 ]
 
 /** A script in the folder. */
