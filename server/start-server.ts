@@ -117,12 +117,14 @@ export async function startServerAfter(
   options: ServerOptions,
   beforeOpen: () => Promise<void>,
 ): Promise<Server> {
-  return (await startMember(options, { beforeOpen })).server
+  const { server, member } = await startMember(options, { beforeOpen })
+  await member.recovered
+  return server
 }
 
 /**
- * Starts a server like {@link startServerAfter}, and also returns its member. With `application`,
- * the member is a replica of that state machine.
+ * Starts a server like {@link startServerAfter}, and also returns its member, which may still be
+ * replaying its log. With `application`, the member is a replica of that state machine.
  */
 export async function startMember(
   options: ServerOptions,
@@ -258,7 +260,7 @@ class RunningServer implements Server {
       )
     })
     void fatalErrorHandler.failed.then(() => this.stop()).catch(() => {})
-    void Promise.all([member.ready(), member.published]).then(() => {
+    void Promise.all([member.ready(), member.recovered, member.published]).then(() => {
       if (this.#draining === undefined)
         member.log.info('ready to serve client requests', { urls: this.clientUrls })
     })

@@ -74,6 +74,7 @@ export class TestMemberProcess {
     }
     const { signal } = this.#connected
     this.#member = (await assembleMember(host, this.#config, { signal })).member
+    await this.#member.recovered
   }
 
   /** Ends the process, as SIGKILL does. */

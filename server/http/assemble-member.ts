@@ -1,7 +1,8 @@
 /**
  * Assembles a member and its listeners, for servers, test clusters and the simulation.
  *
- *     lock the data directory -> bind all ports -> open or create the data -> serve
+ *     lock the data directory -> bind all ports -> open or create the data -> serve peers
+ *     -> replay the log -> serve clients
  *
  * If a port is already in use, the start fails before any data is written.
  */
@@ -36,7 +37,7 @@ export interface AssemblyOptions extends Omit<MemberHooks, 'onDirectoryLocked'> 
   readonly signal?: AbortSignal
 }
 
-/** A member that serves its ports. */
+/** A member that serves its ports; those for clients once {@link Member.recovered} resolves. */
 export interface AssembledMember {
   readonly member: Member
   readonly listeners: MemberListeners
@@ -64,7 +65,8 @@ export async function assembleMember(
     const http = createHttpHandlers(member, host, services, () =>
       collectBackupMetrics(backups?.state, config.backupIntervalMs),
     )
-    listeners.serve(createPeerService(member.peerTarget), services, http)
+    listeners.servePeers(createPeerService(member.peerTarget), http)
+    void member.recovered.then(() => member.isRunning && listeners.serveClients(services))
     return { member, listeners, services }
   } catch (error) {
     await listeners.close()
@@ -98,7 +100,7 @@ export class MemberListeners {
     })
   }
 
-  /** Binds all ports. Connections are closed immediately until {@link serve} is called. */
+  /** Binds all ports. Connections are closed immediately until their port is served. */
   async listen(tls: MemberTls | undefined): Promise<void> {
     const {
       listenPeerUrls,
@@ -126,7 +128,9 @@ export class MemberListeners {
     })
     const noServices = this.#clientServices.then(() => [])
     await this.#listenOn(this.clientHttp, listenClientHttpUrls, noServices, { ...options, http })
-    await this.#listenOn(this.metrics, listenMetricsUrls, noServices, {
+    // A liveness probe must not fail while the member replays its log.
+    const noPeerServices = this.#peerServices.then(() => [])
+    await this.#listenOn(this.metrics, listenMetricsUrls, noPeerServices, {
       ...options,
       http: (request, response) => this.#http!.metrics(request, response),
     })
@@ -137,10 +141,14 @@ export class MemberListeners {
     return [...this.clients, ...this.clientHttp, ...this.metrics]
   }
 
-  serve(peerServices: ServiceTable, clientServices: ServiceTable, http: HttpHandlers): void {
+  /** Serves the ports for peers and for metrics. */
+  servePeers(services: ServiceTable, http: HttpHandlers): void {
     this.#http = http
-    this.#resolvePeerServices(peerServices)
-    this.#resolveClientServices(clientServices)
+    this.#resolvePeerServices(services)
+  }
+
+  serveClients(services: ServiceTable): void {
+    this.#resolveClientServices(services)
   }
 
   async close(): Promise<void> {

@@ -34,6 +34,7 @@ import { LeaseCalls } from './leader/lease-calls.js'
 import { LeaseDuty } from './leader/lease-duty.js'
 import { Lifelines } from './lifelines.js'
 import { LinearizableReads } from './linearizable-reads.js'
+import { LogRecovery } from './log-recovery.js'
 import { AttributePublisher } from './membership/attribute-publisher.js'
 import { Reconfiguration } from './membership/reconfiguration.js'
 import { Monitor } from './monitoring/monitor.js'
@@ -115,6 +116,8 @@ export class MemberComponents {
   readonly logCompactor: LogCompactor
   readonly watchHub: ServerWatchHub
   readonly revisionSampler: RevisionSampler
+  /** Delays serving clients after a restart. */
+  readonly recovery: LogRecovery
 
   constructor(deps: MemberDependencies) {
     const { host, config, booted, tuning } = deps
@@ -372,6 +375,16 @@ export class MemberComponents {
       file: deps.revisionMapFile,
       raft: this.raft,
       revision: () => this.machine.store.revision,
+    })
+    this.recovery = new LogRecovery({
+      clock,
+      log,
+      electionTimeoutMs: config.electionTimeoutMs,
+      booted,
+      raft: this.raft,
+      peers: this.peers,
+      snapshots: this.snapshots,
+      observer: deps.observer,
     })
     this.machine.writeObserver = this.monitor
     this.machine.onPermissionsChanged = (wasEnabled) => {

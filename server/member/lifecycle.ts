@@ -67,6 +67,7 @@ export class Lifecycle {
       this.#components.leaderAbsenceWarning.check()
       this.#components.eventLog.onTick()
       this.#components.revisionSampler.onTick()
+      this.#components.recovery.onTick()
     })
   }
 
@@ -119,6 +120,7 @@ export class Lifecycle {
     components.reads.stop(error)
     components.pipelines.stop(error)
     components.lifelines.stop()
+    components.recovery.stop()
     components.watchHub.close()
     components.peers.close()
     for (const run of [...this.#onStop.drain()]) run()

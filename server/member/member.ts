@@ -260,6 +260,14 @@ export class Member {
     while (this.isRunning && !this.#hasState()) await sleep(clock, limits.STATE_POLL_INTERVAL_MS)
   }
 
+  /**
+   * Resolves when the state is no older than before the restart, when no majority has confirmed that
+   * in time, or after a stop. Clients must not be served before.
+   */
+  get recovered(): Promise<void> {
+    return this.#components.recovery.finished
+  }
+
   /** Resolves when the member list has this member's name and client URLs; never after a stop. */
   get published(): Promise<void> {
     return this.#components.publisher.published

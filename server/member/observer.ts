@@ -17,4 +17,6 @@ export interface MemberObserver {
   applied?(entry: Entry, applied: AppliedEntry | undefined): void
   /** A snapshot was installed. The state then corresponds to this log index. */
   installed?(index: number): void
+  /** The member serves clients from this log index on, as it has caught up with its last run. */
+  recovered?(memberId: bigint, index: number): void
 }

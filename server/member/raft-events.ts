@@ -84,6 +84,7 @@ export class MemberRaftEvents implements RaftEvents {
 
   /** Continues the reads, pipelines and membership changes that were waiting for applied entries. */
   onApplied(): void {
+    this.#components.recovery.onApplied()
     this.#components.reads.onApplied()
     this.#components.pipelines.resume()
     this.#components.reconfiguration.retryChanges()

@@ -125,6 +125,11 @@ export class SnapshotTransfers {
     }
   }
 
+  /** Whether a snapshot is being received. */
+  get isReceiving(): boolean {
+    return this.#incoming !== undefined
+  }
+
   /**
    * Starts to receive a snapshot.
    *

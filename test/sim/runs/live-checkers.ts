@@ -20,6 +20,9 @@ export class LiveCheckers {
   /** Number of `committed` records that the session checker has seen. */
   #checkedCount = 0
   readonly #nowMs: () => number
+  /** The highest index that each member has applied, in any of its processes. */
+  readonly #appliedIndexes = new Map<bigint, number>()
+  #restartViolation: Violation | undefined
   /** Restarts and installed snapshots, after which a member responds from a different state. */
   readonly turns: StateReplacement[] = []
   /** Members that shut down after a fatal error. */
@@ -36,10 +39,21 @@ export class LiveCheckers {
     const { name } = machine
     const raft = this.#raft.createObserver(name)
     const agreement = this.#agreement.createObserver(name)
+    let id = 0n
     return {
-      ready: (ready: Ready, status: RaftStatus) => raft.ready!(ready, status),
+      ready: (ready: Ready, status: RaftStatus) => {
+        id = status.id
+        raft.ready!(ready, status)
+      },
+      recovered: (memberId: bigint, index: number) => {
+        const before = this.#appliedIndexes.get(memberId) ?? 0
+        if (index >= before) return
+        const message = `${name} serves clients at index ${index}, but had applied ${before} before its restart`
+        this.#restartViolation ??= { rule: 'restart', message }
+      },
       applying: (entry: Entry) => raft.applying!(entry),
       applied: (entry: Entry, applied: AppliedEntry | undefined) => {
+        this.#appliedIndexes.set(id, Math.max(entry.index, this.#appliedIndexes.get(id) ?? 0))
         raft.applied!(entry, applied)
         agreement.applied!(entry, applied)
         this.#checkSessions(machine, entry.index)
@@ -58,7 +72,12 @@ export class LiveCheckers {
 
   /** The first violation. */
   get violation(): Violation | undefined {
-    return this.#raft.violation ?? this.#agreement.violation ?? this.#sessions.violation
+    return (
+      this.#raft.violation ??
+      this.#agreement.violation ??
+      this.#sessions.violation ??
+      this.#restartViolation
+    )
   }
 
   /** Number of times that a member's sessions were compared with the log. */

@@ -97,8 +97,14 @@ export class ClusterSimulation {
     return sim
   }
 
-  /** Starts or restarts the member on a machine. */
+  /** Starts or restarts the member on a machine, and waits until it serves clients. */
   async boot(machine: MemberMachine): Promise<void> {
+    await this.open(machine)
+    await this.#settle(machine.member!.recovered)
+  }
+
+  /** Like {@link boot}, but does not wait for the replay of the log. */
+  async open(machine: MemberMachine): Promise<void> {
     const clock = new MemberClock(this.clock)
     const network = this.network.createView(machine.name)
     machine.failure = undefined
