@@ -252,8 +252,9 @@ export const ADVICE = {
   HEAP_TOO_SMALL: 'The keys and leases do not fit into the heap.',
   MEMBER_REMOVED: 'The member has been removed from its cluster.',
   WAL_FAILED: 'Could not write the write-ahead log. Repair the disk and restart the member.',
-  WAL_DAMAGED: 'The write-ahead log is damaged. Replace the member.',
-  /** A snapshot that the server reads is damaged. Use another snapshot, or replace the member. */
+  WAL_DAMAGED:
+    'The write-ahead log is damaged. Keep the data, and follow the advice in the message.',
+  /** A snapshot that the server reads is damaged. Use another snapshot, or replace the member if the others have a leader. */
   SNAPSHOT_DAMAGED: 'The snapshot is damaged. Take another one.',
   DATABASE_DAMAGED: 'The database is damaged. Replace the member or restore a backup.',
 } as const

@@ -28,12 +28,15 @@ import { ConfigError, checkInitialCluster, type MemberConfig } from '../config/c
 import { formatInitialCluster } from '../config/initial-cluster.js'
 import type { Tuning } from '../config/tuning.js'
 import type { Host } from '../host/host.js'
+import type { StateMachine } from '../state/machine.js'
 import type { Members } from '../state/members/members.js'
 import { DataDirectory, findEtcdData } from '../storage/data-directory.js'
+import { DATA_LOSS_REMEDY } from '../storage/disk-remedy.js'
 import { findSnapshots, removeSnapshots } from '../storage/snapshot-file.js'
 import { installSnapshot, toNextPath } from '../storage/snapshot-install.js'
 import { TABLES } from '../storage/tables.js'
-import { Wal, type WalContents } from '../storage/wal.js'
+import { Wal, type WalContents, WalDamaged } from '../storage/wal.js'
+import { logLossRemedy } from './log-loss-remedy.js'
 import { MemberState } from './member-state.js'
 import { findForceProblem, forceNewCluster } from './membership/force-new-cluster.js'
 
@@ -79,7 +82,7 @@ export async function boot(
   try {
     if (directory.hasUnfinishedRestore)
       throw new BootError(
-        `${config.dataDir} holds an unfinished restore. Run "conclave snapshot restore" or "conclave import" again; or delete the directory to start without data`,
+        `${config.dataDir} holds an unfinished restore. Run "conclave snapshot restore" or "conclave import" again; or move the directory away to start without data`,
       )
     if (config.walDir !== '') await directory.useWalDirectory(host.disk, config.walDir)
     await warnIfAccessible(host, directory)
@@ -200,10 +203,11 @@ async function assertNoDataWithoutLog(
   const snapshots = await findSnapshots(host.disk, directory.snapshotDirectory)
   const state = await MemberState.open(host, config, directory, tuning)
   const { appliedIndex } = state.machine
+  const remedy = logLossRemedy(config, state.machine)
   await state.close()
   if (appliedIndex <= 1 && snapshots.length === 0) return
   throw new BootError(
-    `${directory.walDirectory} holds no log, but the database next to it has applied ${appliedIndex} entries: the log was deleted or moved. Restore it, or check \`walDir\`; or, if the other members have the data, remove this member from the cluster, delete ${config.dataDir}, and add the member again`,
+    `${directory.walDirectory} holds no log, but the database next to it has applied ${appliedIndex} entries: the log was deleted or moved. Put it back, or check \`walDir\`. The following applies if the log is lost. ${remedy}`,
   )
 }
 
@@ -364,13 +368,13 @@ async function bootFromLog(
   directory: DataDirectory,
   tuning: Tuning,
 ): Promise<BootResult> {
-  const { wal, contents: stored } = await Wal.open(createWalOptions(host, directory, tuning))
+  const { wal, contents: stored } = await openLog(host, config, directory, tuning)
   try {
     const state = await openRecoveredState(host, config, directory, stored, tuning)
     const { machine } = state
     const contents = await closeOnError(state, async () => {
       if (config.walDir !== '') assertSameCluster(directory, stored, machine.members)
-      assertLogReachesState(directory, stored, machine.appliedIndex)
+      assertLogReachesState(config, directory, stored, machine)
       // Received snapshot files are no longer needed: the one that the log refers to is installed.
       await removeSnapshots(host.disk, directory.snapshotDirectory)
       await host.databases.remove(toNextPath(directory.databasePath))
@@ -400,6 +404,21 @@ async function bootFromLog(
   } catch (error) {
     await wal.close()
     throw error
+  }
+}
+
+/** @throws {WalDamaged} with advice that fits the members in the database. */
+async function openLog(host: Host, config: MemberConfig, directory: DataDirectory, tuning: Tuning) {
+  try {
+    return await Wal.open(createWalOptions(host, directory, tuning))
+  } catch (error) {
+    if (!(error instanceof WalDamaged)) throw error
+    // The database may be the only copy of the data, so it is not rewritten.
+    const unchanged = { ...config, bootstrapDefragThresholdMegabytes: 0 }
+    const state = await MemberState.open(host, unchanged, directory, tuning).catch(() => undefined)
+    const remedy = logLossRemedy(config, state?.machine)
+    await state?.abandon()
+    throw new WalDamaged(error.file, error.offset, error.reason, remedy)
   }
 }
 
@@ -468,14 +487,16 @@ function assertSameCluster(directory: DataDirectory, log: WalContents, members: 
 }
 
 function assertLogReachesState(
+  config: MemberConfig,
   directory: DataDirectory,
   contents: WalContents,
-  applied: number,
+  machine: StateMachine,
 ): void {
+  const applied = machine.appliedIndex
   const last = contents.entries.at(-1)?.index ?? contents.snapshot.index
   if (last >= applied) return
   throw new BootError(
-    `the log in ${directory.walDirectory} ends at index ${last} but the database has applied entries up to ${applied}: the log has lost acknowledged entries. Remove this member from the cluster, delete its data directory, and add it again`,
+    `the log in ${directory.walDirectory} ends at index ${last} but the database has applied entries up to ${applied}: the log has lost acknowledged entries. ${logLossRemedy(config, machine)}`,
   )
 }
 
@@ -497,7 +518,7 @@ async function openRecoveredState(
   const wanted = snapshots.find((found) => found.metadata.index === contents.snapshot.index)
   if (wanted === undefined)
     throw new BootError(
-      `the log refers to a snapshot at index ${contents.snapshot.index} that is neither in ${directory.snapshotDirectory} nor in the database: the data is incomplete. Remove this member from the cluster, delete ${config.dataDir}${config.walDir && ` and ${directory.walDirectory}`}, and add it again`,
+      `the log refers to a snapshot at index ${contents.snapshot.index} that is neither in ${directory.snapshotDirectory} nor in the database: the data is incomplete. ${DATA_LOSS_REMEDY}`,
     )
   await installSnapshot({
     disk: host.disk,

@@ -261,7 +261,7 @@ export class RaftLog {
     check(
       index <= this.last,
       () =>
-        `entry ${index} is committed, but the log ends at ${this.last}: has this member lost data?`,
+        `entry ${index} is committed, but the log ends at ${this.last}: has this member lost data? The leader has these entries: remove this member from the cluster, move its data directory away, and add it again. If the others are no majority without it, start the leader with --force-new-cluster first`,
     )
     this.#commit = index
     return true

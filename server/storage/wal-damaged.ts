@@ -1,6 +1,7 @@
 /** The error for a damaged write-ahead log. */
 
 import { ConclaveError } from '../../client/errors.js'
+import { DATA_LOSS_REMEDY } from './disk-remedy.js'
 
 /** The log is damaged in a way that a crash cannot cause. Its files were not changed. */
 export class WalDamaged extends ConclaveError {
@@ -12,15 +13,17 @@ export class WalDamaged extends ConclaveError {
    * @param offset position of the damage in bytes.
    * @param reason describes the damage. The message starts with the path and continues with this
    *   text, such as "has an invalid header".
+   * @param remedy what the operator should do. Default: advice that fits any cluster.
    */
   constructor(
     readonly file: string,
     readonly offset: number,
-    reason: string,
+    readonly reason: string,
+    remedy: string = DATA_LOSS_REMEDY,
   ) {
     super(
       'WAL_DAMAGED',
-      `${file} ${reason} (at byte ${offset}). Acknowledged entries may be lost, so this member must not start: remove it from the cluster, delete its data directory and add it again. If it is the only member, restore a snapshot.`,
+      `${file} ${reason} (at byte ${offset}). Acknowledged entries may be lost, so this member must not start. ${remedy}.`,
     )
   }
 }

@@ -347,7 +347,7 @@ describe('a damaged log', () => {
     const opening = Wal.open(options())
     await expect(opening).rejects.toThrow(WalDamaged)
     await expect(opening).rejects.toMatchObject({ code: 'WAL_DAMAGED', file: path })
-    await expect(opening).rejects.toThrow('remove it from the cluster')
+    await expect(opening).rejects.toThrow('remove this member from the cluster')
     expect(disk.contents(path).length).toBe(bytes.length)
   })
 

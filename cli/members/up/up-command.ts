@@ -161,7 +161,7 @@ async function findProblem(
   }
   const [lost] = findMembersWithoutData(dataDir, members)
   if (lost !== undefined)
-    return `the data of ${lost} is missing from ${dataDir}, but other members have data. Restore ${dataDir}/${lost}, or delete ${dataDir} to start an empty cluster.`
+    return `the data of ${lost} is missing from ${dataDir}, but other members have data. Restore ${dataDir}/${lost}, or move ${dataDir} away to start an empty cluster.`
   for (const url of members.flatMap(({ clientUrl, peerUrl }) => [clientUrl, peerUrl]))
     if (!(await isPortFree(Number(new URL(url).port))))
       return `${url} is already in use. Stop the process that is using it, or choose other ports with --port.`

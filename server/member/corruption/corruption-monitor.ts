@@ -85,7 +85,7 @@ export class CorruptionMonitor {
       hashes: summary,
       remedy: isUnknown
         ? 'start all members, so that a majority shows which one is corrupt; or restore a backup'
-        : 'remove these members, add them again without their data, and run "alarm disarm"',
+        : 'remove these members, move their data away, add them again, and run "alarm disarm"',
     })
     const raised = machine.alarms.get(AlarmType.CORRUPT).map(({ memberID }) => memberID)
     for (const memberID of corruptIds.filter((id) => !raised.includes(id)))

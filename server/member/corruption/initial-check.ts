@@ -28,7 +28,7 @@ async function assertSameData(host: Host, booted: BootResult): Promise<void> {
   const finding = `${memberId.toString(16)} found data inconsistency with peers at revision ${revision} [${summary}]`
   if (corruptIds.includes(memberId))
     throw new BootError(
-      `${finding}. This member is corrupt: remove it from the cluster, delete ${directory.path}, and add it again`,
+      `${finding}. This member is corrupt: remove it from the cluster, move ${directory.path} away, and add it again`,
     )
   if (corruptIds.includes(0n))
     throw new BootError(

@@ -56,7 +56,7 @@ export class LeaderAbsenceWarning {
       ...(mismatched.length > 0 && {
         peersOfOtherClusters: mismatched.map(describe).join('; '),
         remedy:
-          'to join the cluster of these peers, add this member there with "member add", and start it with an empty data directory and --initial-cluster-state existing',
+          'to join the cluster of these peers, add this member there with "member add", move its data directory away, and start it with --initial-cluster-state existing',
       }),
     })
   }

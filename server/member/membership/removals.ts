@@ -23,7 +23,7 @@ export class MemberRemoved extends ConclaveError {
   constructor() {
     super(
       'MEMBER_REMOVED',
-      'this member has been removed from the cluster; delete its data directory before you add it again',
+      'this member has been removed from the cluster; move its data directory away before you add it again',
     )
   }
 }
