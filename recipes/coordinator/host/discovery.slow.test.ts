@@ -115,6 +115,9 @@ test('an instance that has refused a connection gets no requests until it renews
   expect(await callTwice()).toBe('b,b')
   await listen('successor', port)
   expect(await callTwice()).toBe('b,b')
+  // One renewal may be the dead process's last.
+  await renewLater(lease)
+  expect(await callTwice()).toBe('b,b')
   await renewLater(lease)
   await waitFor('the instance to return', async () => (await callTwice()) === 'b,successor')
 })

@@ -44,8 +44,8 @@ export class AddressClaims {
   readonly #claims = new Map<string, Map<string, Claim & { readonly atMs: number | undefined }>>()
   /** The addresses that have several keys. */
   readonly #contested = new Set<string>()
-  /** The instances that have outlived a neighbour's registration, oldest first; see {@link toProof}. */
-  readonly #proofs = new Set<string>()
+  /** The number of renewals that an instance has made beside a neighbour, by {@link toPair}, oldest first. */
+  readonly #proofs = new Map<string, number>()
   /** The waits for a renewal that would show a shared address, by key. */
   readonly #renewals = new Map<string, AbortController>()
   readonly #byAddress = new Listeners<void>()
@@ -162,7 +162,7 @@ export class AddressClaims {
 
   #isShared(a: Holder, b: Holder): boolean {
     if (this.#claims.get(a.address)!.size > ADDRESS_KEYS_MAX) return true
-    return this.#proofs.has(toProof(a, b.service)) || this.#proofs.has(toProof(b, a.service))
+    return [toPair(a, b.service), toPair(b, a.service)].some((pair) => this.#proofs.get(pair)! > 1)
   }
 
   /** Waits for the renewal of each key at an address that a later key of another service puts in doubt. */
@@ -189,8 +189,9 @@ export class AddressClaims {
     await (first.lease === 0n || waitForRenewal(this.#client, first.lease, controller.signal))
     if (controller.signal.aborted) return
     this.#renewals.delete(key)
-    for (const { service } of later) this.#proofs.add(toProof(first, service))
-    for (const oldest of this.#proofs) {
+    for (const pair of new Set(later.map(({ service }) => toPair(first, service))))
+      this.#proofs.set(pair, (this.#proofs.get(pair) ?? 0) + 1)
+    for (const oldest of this.#proofs.keys()) {
       if (this.#proofs.size <= PROOFS_MAX) break
       this.#proofs.delete(oldest)
     }
@@ -209,7 +210,8 @@ export class AddressClaims {
     if (other === undefined || other.service === service || [lease, 0n].includes(other.lease))
       return
     const isRecent = other.atMs !== undefined && this.#client.clock.now() - other.atMs < RECENT_MS
-    if (!isRecent && !this.#proofs.has(toProof(other, service)))
+    // One renewal is enough here: if it was a dead instance's last, its lease ends soon.
+    if (!isRecent && !this.#proofs.has(toPair(other, service)))
       this.#byService.emit(other.service, other.id)
   }
 
@@ -227,8 +229,8 @@ export class AddressClaims {
   }
 }
 
-/** Says that an instance has renewed its lease after a neighbour had registered its address. */
-function toProof({ address, lease, service }: Holder, neighbour: string): string {
+/** Names an instance and the service that has registered its address later. */
+function toPair({ address, lease, service }: Holder, neighbour: string): string {
   return `${address}/${lease}/${service}/${neighbour}`
 }
 

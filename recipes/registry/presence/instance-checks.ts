@@ -6,7 +6,7 @@
  * | is missing | whether its lease lives |
  * | is not registered, and gets requests, or would if it answered | a probe, and the outcomes of requests |
  * | is registered, but the store cannot be reached | a probe, which can only find that it has ended |
- * | is registered, but has ended | its lease: a renewal shows that its process is alive after all |
+ * | is registered, but has ended | its lease: renewals show that its process is alive after all |
  * | is registered, but another service has registered its address | the same |
  * | gets requests although it is in doubt | also the addresses that others have registered |
  */
@@ -215,7 +215,8 @@ export class InstanceChecks {
   #awaitRenewal({ instance, lease, presence }: KnownInstance): Stop {
     const { client } = this.#shared
     const controller = new AbortController()
-    const renewal = waitForRenewal(client, lease, controller.signal).then(() => {
+    const renewal = waitForRenewal(client, lease, controller.signal).then(async () => {
+      if (presence === 'ended') await waitForRenewal(client, lease, controller.signal)
       if (!controller.signal.aborted) this.#observe(instance.id, 'unknown')
     })
     if (presence === 'taken') {

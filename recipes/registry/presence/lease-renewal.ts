@@ -12,7 +12,11 @@ const FIRST_POLL_MS = 250
 /** Time after which a lease that cannot be read counts as renewed. Most would have expired. */
 const UNREADABLE_MS = 30_000
 
-/** Resolves when the lease is renewed, the client closes, or the signal aborts. Never rejects. */
+/**
+ * Resolves when the lease is renewed, the client closes, or the signal aborts. Never rejects.
+ *
+ * The last renewal of a dead process can arrive late, so only a second one is certain to show life.
+ */
 export async function waitForRenewal(
   client: Keyspace,
   lease: bigint,
