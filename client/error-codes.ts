@@ -256,7 +256,8 @@ export const ADVICE = {
     'The write-ahead log is damaged. Keep the data, and follow the advice in the message.',
   /** A snapshot that the server reads is damaged. Use another snapshot, or replace the member if the others have a leader. */
   SNAPSHOT_DAMAGED: 'The snapshot is damaged. Take another one.',
-  DATABASE_DAMAGED: 'The database is damaged. Replace the member or restore a backup.',
+  DATABASE_DAMAGED:
+    'The database is damaged. Replace the member if the others have a leader, or restore a backup.',
 } as const
 
 /** Error code that has a standard message. */

@@ -5,7 +5,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import * as recipes from '../recipes/index.js'
-import { DatabaseDamaged } from '../server/host/database/lmdb-check.js'
+import { DatabaseDamaged } from '../server/host/database/database-damaged.js'
 import { DiskError } from '../server/host/disk/disk-error.js'
 import * as server from '../server/index.js'
 import { MemberRemoved } from '../server/member/membership/removals.js'

@@ -1,10 +1,13 @@
 /** A member's database, and the state machine that uses it. */
 
+import type { ConclaveError } from '../../client/errors.js'
 import { type Clock, nextTurn } from '../../client/host/clock.js'
+import { InvalidMessage } from '../../client/wire/codec.js'
 import type { SnapshotMetadata } from '../../client/wire/generated/raft.js'
 import type { MemberConfig } from '../config/config.js'
 import type { Tuning } from '../config/tuning.js'
 import type { DatabaseSnapshot } from '../host/database/database.js'
+import { DatabaseDamaged } from '../host/database/database-damaged.js'
 import type { Host } from '../host/host.js'
 import type { IndexBuilder } from '../mvcc/index-builder.js'
 import { readMark } from '../mvcc/store-meta.js'
@@ -255,12 +258,22 @@ async function openBackendAndMachine(
     // The state machine writes initial records to a new database. They must be durable before the
     // first log entry is applied.
     await backend.commit()
+    // The read that has found the damage is still running.
+    database.onDamage = (error) => void Promise.resolve(error).then(onFatal)
     return { database, backend, machine }
   } catch (error) {
     machine?.close()
     await backend.abandon()
-    throw error
+    throw isInvalidRecord(error)
+      ? new DatabaseDamaged(directory.databasePath, error.message)
+      : error
   }
+}
+
+/** Whether loading has failed at a record, which was damaged before the database had checksums. */
+function isInvalidRecord(error: unknown): error is Error {
+  if (error instanceof DatabaseDamaged) return false
+  return error instanceof InvalidMessage || (error as ConclaveError).code === 'DATABASE_DAMAGED'
 }
 
 /** An unsigned 32-bit hash, and the revision of the hashed data. */

@@ -113,10 +113,7 @@ export function decodeRecordWithoutValue(bytes: Uint8Array): StoredKv {
 /** Reads the key of a record, which is its first field. */
 export function readRecordKey(bytes: Uint8Array): string {
   if (bytes[0] !== TAG_KEY)
-    throw new ConclaveError(
-      'DATABASE_DAMAGED',
-      'Corrupt database: a record does not begin with its key',
-    )
+    throw new ConclaveError('DATABASE_DAMAGED', 'a record does not begin with its key')
   readLength(bytes, 1)
   return decodeKey(view(bytes, lengthEnd, lengthRead))
 }
@@ -137,7 +134,7 @@ export function readRecordValue(bytes: Uint8Array): Uint8Array {
 /** Returns a Uint8Array, which is faster to create than a Buffer. */
 function view(bytes: Uint8Array, at: number, length: number): Uint8Array {
   if (at + length > bytes.length)
-    throw new ConclaveError('DATABASE_DAMAGED', 'Corrupt database: a record is truncated')
+    throw new ConclaveError('DATABASE_DAMAGED', 'a record is truncated')
   return new Uint8Array(bytes.buffer, bytes.byteOffset + at, length)
 }
 

@@ -28,10 +28,7 @@ export function readMark(reader: DatabaseReader, name: StoreMark): number | unde
   const bytes = reader.get(META_TABLE, name)
   if (!bytes) return undefined
   if (bytes.length !== 8)
-    throw new ConclaveError(
-      'DATABASE_DAMAGED',
-      `Corrupt database: ${name} has ${bytes.length} bytes`,
-    )
+    throw new ConclaveError('DATABASE_DAMAGED', `${name} has ${bytes.length} bytes`)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   return view.getUint32(0) * TWO_32 + view.getUint32(4)
 }

@@ -404,7 +404,7 @@ export class Store {
 /** Initializes the revision of an empty store. It is written before any data. */
 function firstRevision(backend: StoreBackend): number {
   for (const _ of backend.entries(KV_TABLE, { limit: 1 }))
-    throw new ConclaveError('DATABASE_DAMAGED', 'Corrupt database: it has data, but no revision')
+    throw new ConclaveError('DATABASE_DAMAGED', 'it has data, but no revision')
   writeMark(backend, 'mvcc/revision', 1)
   return 1
 }
@@ -445,7 +445,7 @@ async function load(
   if (finished > compactRevision || compactRevision > revision)
     throw new ConclaveError(
       'DATABASE_DAMAGED',
-      `Corrupt database: revision ${revision}, compact revision ${compactRevision}, compacted up to ${finished}`,
+      `revision ${revision}, compact revision ${compactRevision}, compacted up to ${finished}`,
     )
   // A snapshot may contain versions of an unfinished entry, which must not be in the index.
   const isBuilt = built !== undefined && built.revision <= revision

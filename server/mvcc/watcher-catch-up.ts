@@ -12,6 +12,7 @@
  */
 
 import type { Clock } from '../../client/host/clock.js'
+import { DatabaseDamaged } from '../host/database/database-damaged.js'
 import type { ServerWatcher } from './server-watcher.js'
 import type { Store } from './store.js'
 import type { Change } from './store-backend.js'
@@ -100,7 +101,13 @@ export class WatcherCatchUp {
     this.#isScheduled = true
     this.#options.clock.soon(() => {
       this.#isScheduled = false
-      this.#readSlice()
+      try {
+        this.#readSlice()
+      } catch (error) {
+        // The database has reported it, and the member stops.
+        if (error instanceof DatabaseDamaged) return
+        throw error
+      }
       if (this.#options.source() !== undefined) this.schedule()
     })
   }

@@ -17,6 +17,7 @@ import type {
   DatabaseSnapshot,
   KeyRange,
 } from '../host/database/database.js'
+import { DatabaseDamaged } from '../host/database/database-damaged.js'
 import type { DiskMeter } from '../host/meters.js'
 import { diskRemedy } from './disk-remedy.js'
 import { mergeEntries, Overlay } from './overlay.js'
@@ -267,7 +268,7 @@ export class Backend implements DatabaseReader {
   }
 
   #onCommitFailed(batch: Overlay, cause: unknown): void {
-    const reason = createCommitError(cause)
+    const reason = cause instanceof DatabaseDamaged ? cause : createCommitError(cause)
     this.#failure = reason
     batch.reject(reason)
     this.#pending.reject(reason)

@@ -14,6 +14,7 @@ import type {
   DatabaseWrite,
   KeyRange,
 } from '../host/database/database.js'
+import { DatabaseDamaged } from '../host/database/database-damaged.js'
 import { DatabaseCopy } from './database-copy.js'
 import { backgroundBudget, TableScan } from './table-scan.js'
 import { TABLES } from './tables.js'
@@ -51,6 +52,7 @@ export class DefragmentationError extends ConclaveError {
 
 /** Implements {@link Database} on a file that `defragment` replaces. Writes must not overlap. */
 export class DefragmentableDatabase implements Database {
+  onDamage: Database['onDamage']
   readonly #options: DefragmentableDatabaseOptions
   #current: Database
   /** The users of each open file: its snapshots, and this object for the current file. */
@@ -79,7 +81,7 @@ export class DefragmentableDatabase implements Database {
   private constructor(options: DefragmentableDatabaseOptions, database: Database) {
     this.#options = options
     this.#current = database
-    this.#users.set(database, new Set([this]))
+    this.#use(database)
   }
 
   get(table: string, key: string): Uint8Array | undefined {
@@ -137,6 +139,7 @@ export class DefragmentableDatabase implements Database {
     this.#queued = this.#idle.then(async () => {
       this.#queued = undefined
       await this.#defragment().catch((cause: unknown) => {
+        if (cause instanceof DatabaseDamaged) throw cause
         throw new DefragmentationError(this.#options.path, usedBytes, cause)
       })
     })
@@ -196,11 +199,16 @@ export class DefragmentableDatabase implements Database {
         throw error
       })
       this.#current = target
-      this.#users.set(target, new Set([this]))
+      this.#use(target)
     } finally {
       this.#copy = undefined
       this.#resumeWrites()
     }
+  }
+
+  #use(database: Database): void {
+    this.#users.set(database, new Set([this]))
+    database.onDamage = (error) => this.onDamage?.(error)
   }
 
   async #assertCanCopy(): Promise<void> {

@@ -1,9 +1,10 @@
-/** Changes a byte in the database file of a server process, which the checks must then name. */
+/** Changes a record of a server process together with its checksum, as a bug would. The checks must name it. */
 
-import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
+import { LmdbDatabases } from '../../server/host/database/lmdb.js'
+import { TABLES } from '../../server/storage/tables.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
@@ -22,8 +23,11 @@ async function startWithCorruptMember(flag: string) {
   client = connect({ endpoints: member.endpoint, timeoutMs: 30_000, pipeline: 'off' })
   await client.kv.put('account', 'balance=100')
   await member.end('SIGTERM')
-  const path = join(member.dataDir, 'member', 'db')
-  writeFileSync(path, readFileSync(path, 'latin1').replaceAll('balance=1', 'balance=9'), 'latin1')
+  const database = await new LmdbDatabases().open(join(member.dataDir, 'member', 'db'), TABLES)
+  const [key, record] = [...database.entries('kv')][0]!
+  const text = Buffer.from(record).toString('latin1').replace('balance=1', 'balance=9')
+  await database.write([{ table: 'kv', key, value: Buffer.from(text, 'latin1') }])
+  await database.close()
   member.start()
   return { member, id }
 }

@@ -10,12 +10,9 @@ import {
 } from '../../../server/backup/backup-file.js'
 import { streamBackup } from '../../../server/backup/backup-stream.js'
 import type { DatabaseReader } from '../../../server/host/database/database.js'
+import { DatabaseDamaged } from '../../../server/host/database/database-damaged.js'
 import { LmdbDatabases } from '../../../server/host/database/lmdb.js'
-import {
-  checkDatabase,
-  DatabaseDamaged,
-  isDatabaseFile,
-} from '../../../server/host/database/lmdb-check.js'
+import { isDatabaseFile } from '../../../server/host/database/lmdb-check.js'
 import { NodeDisk } from '../../../server/host/disk/node.js'
 import { readAppliedPoint } from '../../../server/state/applied-state.js'
 import { TABLES } from '../../../server/storage/tables.js'
@@ -38,8 +35,6 @@ export async function convertDatabaseFile(path: string, target: string): Promise
   try {
     await copyFile(path, copy, constants.COPYFILE_FICLONE)
     await chmod(copy, 0o600)
-    // LMDB aborts the process on some invalid pages.
-    await checkDatabase(copy, true)
     const database = await databases.open(copy, TABLES)
     try {
       if (readAppliedPoint(database).index === 0) throw unusable('it contains no data')

@@ -1,16 +1,18 @@
 /** Creates the errors for failed calls, which are the same for all transports. */
 
-import { messageOf } from '../../thrown-value.js'
+import { messageOf, readProperty } from '../../thrown-value.js'
 import { RpcError, Status } from '../../wire/status.js'
 
 /**
  * Converts an error thrown by a handler. An `RpcError` is returned unchanged; any other error
- * becomes UNKNOWN with the same message, as in grpc-go.
+ * becomes UNKNOWN with the same message, as in grpc-go. A member with a damaged database stops, so
+ * that is UNAVAILABLE, after which clients try another member.
  */
 export function toRpcError(error: unknown): RpcError {
   if (error instanceof RpcError) return error
   const text = messageOf(error)
-  return new RpcError(Status.UNKNOWN, text, false, { cause: error })
+  const isDamage = readProperty(error, 'code') === 'DATABASE_DAMAGED'
+  return new RpcError(isDamage ? Status.UNAVAILABLE : Status.UNKNOWN, text, false, { cause: error })
 }
 
 /** Creates the error for a cancelled call. @param neverSent whether it had not been sent yet. */

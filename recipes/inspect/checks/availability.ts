@@ -20,7 +20,7 @@ export function* checkConnection(survey: Survey): Iterable<Outcome> {
       problem: 'another cluster',
       detail: `It is not in the cluster of ${survey.endpoints.find(({ status, metrics }) => status ?? metrics)?.endpoint}, to which the other results apply.`,
       remedy:
-        'Remove it from the endpoints. If it should be a member, add it with an empty data directory.',
+        'Remove it from the endpoints. If it should be a member, move its data directory elsewhere, and add it.',
     }
   const errors = [
     ...survey.endpoints.map(({ error }) => error),

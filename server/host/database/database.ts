@@ -44,6 +44,11 @@ export interface DatabaseSnapshot extends DatabaseReader {
 /** An open database. */
 export interface Database extends DatabaseReader {
   /**
+   * Called once, when a read finds that the database does not contain what was written to it. The read
+   * then throws the same error, and so do all further writes.
+   */
+  onDamage?: ((error: Error) => void) | undefined
+  /**
    * Applies a batch atomically. It is durable when the promise resolves. After a failure, all
    * further writes fail. Batches are applied in the order of the calls.
    */
@@ -64,7 +69,8 @@ export interface Databases {
   /** Bytes that each record takes up on the JavaScript heap. Default 0. */
   readonly recordHeapBytes?: number
   /**
-   * Opens a database and creates it if it does not exist.
+   * Opens a database and creates it if it does not exist. Rejects with `DatabaseDamaged` if it does not
+   * contain what was written to it.
    *
    * @param replaces path of the open database that this new one is going to replace. Until then, it
    *   may be lost when it is closed.

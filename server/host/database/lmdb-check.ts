@@ -1,109 +1,144 @@
 /**
- * Checks that a file is a complete LMDB database. LMDB reads through a memory map, so a damaged
- * file would crash the process.
+ * Checks a whole LMDB file before LMDB opens it.
  *
  * 1. The first two pages are meta pages: a page header with the flag `META`, then
  *    `MDB_meta` with magic, version, page size, last page and transaction (see mdb.c).
  *    The meta page with the later transaction is the current one.
- * 2. A file that includes the last page of that transaction is complete. Its root pages must be
- *    intact. The other pages of its B-trees are read only on request.
- * 3. A shorter file may still be intact, since LMDB does not write pages that were allocated and
- *    freed in the same commit. It is damaged if one of the B-trees refers to a missing page.
+ * 2. All pages of its B-trees must be valid. The file may end before its last page, since LMDB does
+ *    not write pages that were allocated and freed in the same commit.
+ * 3. The records must match the seal; see checksums.ts.
  */
 
-import type { FileHandle } from 'node:fs/promises'
-import { ConclaveError } from '../../../client/errors.js'
+import { setImmediate } from 'node:timers/promises'
 import { withFile } from '../../../client/host/files/file-system.js'
-import { IS_32_BIT } from './lmdb-map.js'
+import { Checksums, SEAL_KEY } from './checksums.js'
+import { DatabaseDamaged } from './database-damaged.js'
+import { KEY_BYTES_MAX } from './key.js'
+import {
+  type FileLayout,
+  FLAGS_AT,
+  HEADER_BYTES,
+  PAGE_FLAGS,
+  PageReader,
+  parseTree,
+  readBytes,
+  readWord,
+  TREE_BYTES,
+  type Tree,
+  WORD_BYTES,
+} from './lmdb-pages.js'
+import { RecordSums, sumRecord } from './record-sums.js'
 
-/** Size of page numbers, transaction ids and pointers. */
-const WORD_BYTES = IS_32_BIT ? 4 : 8
-/** A page header has the page's number and another word, then padding, flags, and the bounds of the free space. */
-const FLAGS_AT = 2 * WORD_BYTES + 2
-const HEADER_BYTES = FLAGS_AT + 6
-/** Size of `MDB_db`, which describes a B-tree and ends with its root page. */
-const TREE_BYTES = 8 + 5 * WORD_BYTES
 /** Offset of the two B-trees of a meta page. The last page and the transaction follow them. */
 const TREES_AT = HEADER_BYTES + 8 + 2 * WORD_BYTES
 const META_BYTES = TREES_AT + 2 * TREE_BYTES + 2 * WORD_BYTES + 8
 const MAGIC = 0xbeefc0de
 const VERSION = 2
-const PAGE_FLAGS = { branch: 0x01, leaf: 0x02, meta: 0x08 }
-const NODE_FLAGS = { big: 0x01, table: 0x02 }
-const NO_PAGE = 2n ** BigInt(8 * WORD_BYTES) - 1n
-const DEPTH_MAX = 64
+/** Upper bound on the bytes that LMDB has allocated at the end of a file, and has not written. */
+const UNWRITTEN_BYTES_MAX = 16 * 2 ** 30
+/** Bytes that are checked in one turn of the event loop. */
+const SLICE_BYTES = 256 * 1024
 
-/** The file is not a complete LMDB database. */
-export class DatabaseDamaged extends ConclaveError {
-  override readonly name = 'DatabaseDamaged'
-  declare readonly code: 'DATABASE_DAMAGED'
-
-  constructor(
-    readonly path: string,
-    readonly detail: string,
-  ) {
-    super(
-      'DATABASE_DAMAGED',
-      `The database ${path} is damaged: ${detail}. Remove this member's data and let it join the cluster again, or restore a backup.`,
-    )
-  }
+/** A file that has passed the check. */
+export interface CheckedDatabase {
+  /** Size of the file up to its last page. */
+  readonly dataBytes: number
+  readonly checksums: Checksums
 }
 
-/**
- * Checks a file without changing it. Returns its size in bytes up to its last page.
- *
- * @param isThorough whether to read all pages of the B-trees. Default false: only their roots.
- * @throws {DatabaseDamaged}
- */
-export async function checkDatabase(path: string, isThorough = false): Promise<number> {
-  const result = await withFile(path, 'r', (file) => measure(file, isThorough))
-  if (typeof result === 'string') throw new DatabaseDamaged(path, result)
-  return result
+interface MetaPage extends FileLayout {
+  readonly freePages: Tree
+  readonly main: Tree
+}
+
+/** Checks a file without changing it. @throws {DatabaseDamaged} */
+export function checkDatabase(path: string): Promise<CheckedDatabase> {
+  return withFile(path, 'r', async (file) => {
+    const { size } = await file.stat()
+    const meta = readCurrentMetaPage(path, file.fd)
+    const dataBytes = (meta.lastPage + 1) * meta.pageBytes
+    if (dataBytes > size + UNWRITTEN_BYTES_MAX)
+      throw new DatabaseDamaged(path, `it has only ${size} of ${dataBytes} bytes`)
+    const steps = checkTrees(path, new PageReader(path, file.fd, size, meta), meta)
+    for (let bytes = 0; ; ) {
+      const step = steps.next()
+      if (step.done) return { dataBytes, checksums: step.value }
+      bytes += step.value
+      if (bytes >= SLICE_BYTES) bytes = await setImmediate(0)
+    }
+  })
 }
 
 /** Whether a file starts like an LMDB database. */
 export function isDatabaseFile(path: string): Promise<boolean> {
-  return withFile(
-    path,
-    'r',
-    async (file) => typeof parseMetaPage(await read(file, 0, META_BYTES)) !== 'string',
-  )
+  return withFile(path, 'r', async ({ fd }) => typeof readMetaPage(path, fd, 0) !== 'string')
 }
 
-/** Returns the size of the database, or a description of the damage. */
-async function measure(file: FileHandle, isThorough: boolean): Promise<number | string> {
-  const first = parseMetaPage(await read(file, 0, META_BYTES))
-  if (typeof first === 'string') return `its first page ${first}`
+function* checkTrees(
+  path: string,
+  pages: PageReader,
+  meta: MetaPage,
+): Generator<number, Checksums> {
+  const check = (isValid: boolean, detail: string): void => {
+    if (!isValid) throw new DatabaseDamaged(path, detail)
+  }
+  yield* pages.walk(meta.freePages, false, (_, list) =>
+    check(isFreeList(list, meta.lastPage), 'its list of free pages is invalid'),
+  )
+  const trees = new Map<string, Tree>()
+  let seal: Buffer | undefined
+  yield* pages.walk(meta.main, true, (key, value, isTable) => {
+    check(!isTable || value.length === TREE_BYTES, 'its list of tables is invalid')
+    if (isTable) trees.set(key.replace(/\0$/, ''), parseTree(value))
+    else if (key === SEAL_KEY) seal = Buffer.from(value)
+  })
+  const tables = new Map<string, RecordSums>()
+  for (const [name, tree] of trees) {
+    const sums = new RecordSums()
+    tables.set(name, sums)
+    check(tree.flags === 0, 'its list of tables is invalid')
+    yield* pages.walk(tree, true, (key, value, isTable) => {
+      check(!isTable && key.length <= KEY_BYTES_MAX, 'a record has an invalid header')
+      sums.set(key, sumRecord(key, value))
+    })
+  }
+  const checksums = new Checksums(tables)
+  const damage = seal && checksums.checkSeal(seal, meta.transaction)
+  check(damage === undefined, damage!)
+  return checksums
+}
+
+/** A list has its length, then page numbers. A negative number is the length of a run of pages. */
+function isFreeList(list: Buffer, lastPage: number): boolean {
+  if (list.length < WORD_BYTES) return list.length === 0
+  const count = readWord(list, 0)
+  if ((count + 1) * WORD_BYTES > list.length) return false
+  for (let i = 1; i <= count; i++) {
+    const at = i * WORD_BYTES
+    const entry = WORD_BYTES === 4 ? list.readInt32LE(at) : Number(list.readBigInt64LE(at))
+    if (Math.abs(entry) > lastPage) return false
+  }
+  return true
+}
+
+function readCurrentMetaPage(path: string, descriptor: number): MetaPage {
+  const first = readMetaPage(path, descriptor, 0)
+  if (typeof first === 'string') throw new DatabaseDamaged(path, `its first page ${first}`)
   const { pageBytes } = first
   if (pageBytes < 256 || pageBytes > 65_536 || (pageBytes & (pageBytes - 1)) !== 0)
-    return `its page size is invalid (${pageBytes} bytes)`
-  const second = parseMetaPage(await read(file, pageBytes, META_BYTES))
-  if (typeof second === 'string') return `its second page ${second}`
+    throw new DatabaseDamaged(path, `its page size is invalid (${pageBytes} bytes)`)
+  const second = readMetaPage(path, descriptor, pageBytes)
+  if (typeof second === 'string') throw new DatabaseDamaged(path, `its second page ${second}`)
   const meta = first.transaction >= second.transaction ? first : second
-  if (meta.pageBytes !== pageBytes) return 'its first two pages have different page sizes'
-  const { size } = await file.stat()
-  const needed = (meta.lastPage + 1n) * BigInt(pageBytes)
-  const isShort = BigInt(size) < needed
-  const count = BigInt(Math.floor(size / pageBytes))
-  const pages = { file, pageBytes, count, readsChildren: isShort || isThorough }
-  for (const root of meta.roots)
-    if (!(await isTreeComplete(pages, root, 0)))
-      return isShort
-        ? `it has only ${size} of ${needed} bytes, and missing pages are in use`
-        : 'pages that are in use have invalid contents'
-  return Number(needed)
+  if (meta.pageBytes !== pageBytes)
+    throw new DatabaseDamaged(path, 'its first two pages have different page sizes')
+  return meta
 }
 
-interface MetaPage {
-  readonly pageBytes: number
-  readonly roots: readonly bigint[]
-  readonly lastPage: bigint
-  readonly transaction: bigint
-}
-
-/** Parses a meta page. Returns a description of the damage if it is invalid. */
-function parseMetaPage(page: Buffer): MetaPage | string {
-  if (page.length < META_BYTES) return 'is truncated'
+/** Reads a meta page. Returns a description of the damage if it is invalid. */
+function readMetaPage(path: string, descriptor: number, position: number): MetaPage | string {
+  const page = Buffer.alloc(META_BYTES)
+  if (readBytes(path, descriptor, page, position) < META_BYTES) return 'is truncated'
   if (
     (page.readUInt16LE(FLAGS_AT) & PAGE_FLAGS.meta) === 0 ||
     page.readUInt32LE(HEADER_BYTES) !== MAGIC
@@ -113,72 +148,9 @@ function parseMetaPage(page: Buffer): MetaPage | string {
   if (version !== VERSION) return `has format ${version} instead of ${VERSION}`
   return {
     pageBytes: page.readUInt32LE(TREES_AT),
-    roots: [readRoot(page, TREES_AT), readRoot(page, TREES_AT + TREE_BYTES)],
+    freePages: parseTree(page, TREES_AT),
+    main: parseTree(page, TREES_AT + TREE_BYTES),
     lastPage: readWord(page, TREES_AT + 2 * TREE_BYTES),
     transaction: readWord(page, TREES_AT + 2 * TREE_BYTES + WORD_BYTES),
   }
-}
-
-interface Pages {
-  readonly file: FileHandle
-  readonly pageBytes: number
-  /** Number of complete pages in the file. */
-  readonly count: bigint
-  /** Whether the pages below a branch page are checked. */
-  readonly readsChildren: boolean
-}
-
-/** Whether the file contains all pages of a B-tree. */
-async function isTreeComplete(pages: Pages, number: bigint, depth: number): Promise<boolean> {
-  if (number === NO_PAGE) return true
-  if (number >= pages.count || depth > DEPTH_MAX) return false
-  const page = await read(pages.file, Number(number) * pages.pageBytes, pages.pageBytes)
-  const flags = page.readUInt16LE(FLAGS_AT)
-  if (readWord(page, 0) !== number) return false
-  if ((flags & (PAGE_FLAGS.branch | PAGE_FLAGS.leaf)) === 0) return false
-  if (flags & PAGE_FLAGS.branch && !pages.readsChildren) return true
-  const nodes = page.readUInt16LE(FLAGS_AT + 2) >> 1
-  for (let i = 0; i < nodes; i++) {
-    const at = findNodeOffset(page, i)
-    if (at < 0) return false
-    if (flags & PAGE_FLAGS.branch) {
-      const low = page.readUInt32LE(at)
-      const child = BigInt(low) | (BigInt(IS_32_BIT ? 0 : page.readUInt16LE(at + 4)) << 32n)
-      if (!(await isTreeComplete(pages, child, depth + 1))) return false
-      continue
-    }
-    const data = at + 8 + page.readUInt16LE(at + 6)
-    const kind = page.readUInt16LE(at + 4)
-    if (kind & NODE_FLAGS.big) {
-      if (data + 3 * WORD_BYTES > page.length) return false
-      const end = readWord(page, data) + readWord(page, data + 2 * WORD_BYTES)
-      if (end > pages.count) return false
-    } else if (kind & NODE_FLAGS.table) {
-      if (data + TREE_BYTES > page.length) return false
-      if (!(await isTreeComplete(pages, readRoot(page, data), depth + 1))) return false
-    }
-  }
-  return true
-}
-
-function readWord(page: Buffer, at: number): bigint {
-  return IS_32_BIT ? BigInt(page.readUInt32LE(at)) : page.readBigUInt64LE(at)
-}
-
-function readRoot(page: Buffer, treeAt: number): bigint {
-  return readWord(page, treeAt + TREE_BYTES - WORD_BYTES)
-}
-
-/** Returns the offset of node `i`, or -1 if it is outside the page. */
-function findNodeOffset(page: Buffer, i: number): number {
-  const pointer = HEADER_BYTES + 2 * i
-  if (pointer + 2 > page.length) return -1
-  const at = HEADER_BYTES + page.readUInt16LE(pointer)
-  return at + 8 > page.length ? -1 : at
-}
-
-/** Reads up to `length` bytes, fewer at the end of the file. */
-async function read(file: FileHandle, position: number, length: number): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, position)
-  return buffer.subarray(0, bytesRead)
 }

@@ -4,16 +4,13 @@ import { truncate } from 'node:fs/promises'
 import type { RootDatabase, Database as Store, Transaction } from 'lmdb'
 import { ConclaveError } from '../../../client/errors.js'
 import { allocate, copyBytes } from '../../../client/wire/allocate.js'
-import type {
-  Database,
-  DatabaseReader,
-  DatabaseSnapshot,
-  DatabaseWrite,
-  KeyRange,
-} from './database.js'
+import { type Checksums, SEAL_KEY } from './checksums.js'
+import type { Database, DatabaseSnapshot, DatabaseWrite, KeyRange } from './database.js'
+import { DatabaseDamaged } from './database-damaged.js'
 import { assertKey, KEY_BYTES_MAX, readKey, writeKey } from './key.js'
 import { readCommitError, toDamageError, toSystemError } from './lmdb-errors.js'
 import { createAddressSpaceError, estimateGrowth, type MemoryMap } from './lmdb-map.js'
+import { ReadVerifier } from './read-verifier.js'
 
 type Table = Store<Uint8Array, string>
 type Root = RootDatabase<Uint8Array, string>
@@ -37,6 +34,7 @@ export interface DatabaseFile {
 /**
  * Opens or creates an LMDB file with the first map that fits.
  *
+ * @param checksums those of the file's records.
  * @param noSync whether LMDB leaves all syncs to the caller.
  * @returns undefined if no map fits into the address space.
  */
@@ -44,6 +42,7 @@ export async function openLmdbDatabase(
   file: DatabaseFile,
   tables: readonly string[],
   maps: readonly MemoryMap[],
+  checksums: Checksums,
   noSync = false,
 ): Promise<Database | undefined> {
   const { open } = await loadLmdb()
@@ -69,7 +68,7 @@ export async function openLmdbDatabase(
         await truncate(file.path, map.bytes)
       }
       root = open<Uint8Array, string>(file.path, mapped)
-      return new LmdbDatabase(file, root, tables, map)
+      return new LmdbDatabase(file, root, tables, map, checksums)
     } catch (cause) {
       await root?.close()
       const damage = toDamageError(file.path, cause)
@@ -103,11 +102,13 @@ async function loadLmdb(): Promise<typeof import('lmdb')> {
 }
 
 class LmdbDatabase implements Database {
+  onDamage: Database['onDamage']
   readonly #file: DatabaseFile
   readonly #root: Root
   readonly #map: MemoryMap
   readonly #tables = new Map<string, Table>()
-  readonly #snapshots = new Set<LmdbSnapshot>()
+  readonly #verifier: ReadVerifier
+  readonly #snapshots = new Set<DatabaseSnapshot>()
   #sizes: { totalBytes: number; usedBytes: number } | undefined
   #pageBytes = 0
   /** Upper bound on the bytes by which the pending writes extend the file. */
@@ -117,8 +118,17 @@ class LmdbDatabase implements Database {
   #failure: unknown
   #isClosed = false
 
-  constructor(file: DatabaseFile, root: Root, tables: readonly string[], map: MemoryMap) {
+  constructor(
+    file: DatabaseFile,
+    root: Root,
+    tables: readonly string[],
+    map: MemoryMap,
+    checksums: Checksums,
+  ) {
     this.#file = file
+    this.#verifier = new ReadVerifier(checksums, (detail) =>
+      this.#fail(new DatabaseDamaged(file.path, detail)),
+    )
     this.#root = root
     this.#map = map
     for (const name of tables)
@@ -133,21 +143,18 @@ class LmdbDatabase implements Database {
     try {
       const reused = getTable(this.#tables, table).getBinaryFast(key)
       // `get` would allocate memory for each value.
-      return reused && copyBytes(reused, allocate(reused.length))
+      return this.#verifier.verify(table, key, reused && copyBytes(reused, allocate(reused.length)))
     } catch (error) {
-      throw toDamageError(this.#file.path, error) ?? error
+      return this.#fail(error)
     }
   }
 
   entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
     this.#assertOpen()
     const store = getTable(this.#tables, table)
-    return readEntries(
-      this.#file,
-      range.sharesBuffers ? withPooledValues(store) : store,
-      range,
-      undefined,
-    )
+    const entries = this.#readEntries(range.sharesBuffers ? withPooledValues(store) : store, range)
+    const select = () => this.#verifier.select(() => this.#root.get(SEAL_KEY))
+    return this.#verifier.verifyScan(table, range, entries, select)
   }
 
   async write(batch: readonly DatabaseWrite[]): Promise<void> {
@@ -158,8 +165,15 @@ class LmdbDatabase implements Database {
       getTable(this.#tables, table)
       assertKey(key)
     }
-    if (batch.length === 0) return
+    if (batch.length > 0) await this.#commit(batch)
+  }
+
+  async #commit(batch: readonly DatabaseWrite[]): Promise<void> {
     const reservedBytes = this.#map.canGrow ? 0 : this.#reserve(batch)
+    // Behind another batch, the transaction's id is not known, and the seal does not count yet.
+    const isOverlapping = this.#verifier.hasPendingCommits
+    const { lastTxnId } = this.#root.getStats() as Stats
+    const commit = this.#verifier.beginCommit(batch, lastTxnId + 1)
     try {
       await this.#root.batch(() => {
         for (const { table, key, value, isAppend } of batch) {
@@ -168,27 +182,50 @@ class LmdbDatabase implements Database {
           else if (isAppend) store.put(key, value, APPEND).catch(ignoreAppendError)
           else store.put(key, value)
         }
+        this.#root.put(SEAL_KEY, commit.seal)
       })
+      this.#verifier.endCommit(commit)
       this.#sizes = undefined
       this.#reservedBytes -= reservedBytes
       const { sync } = this.#file
-      if (sync === undefined) return
-      this.#synced = this.#synced?.then(sync) ?? sync()
-      await this.#synced
+      if (sync !== undefined) {
+        this.#synced = this.#synced?.then(sync) ?? sync()
+        await this.#synced
+      }
     } catch (error) {
-      this.#failure = toSystemError(this.#file.path, await readCommitError(error))
+      const [{ path }, cause] = [this.#file, await readCommitError(error)]
+      this.#failure = toDamageError(path, cause) ?? toSystemError(path, cause)
       throw this.#failure
     }
+    const isLast = !this.#verifier.hasPendingCommits && !this.#isClosed && !this.#failure
+    if (isOverlapping && isLast) await this.#commit([])
   }
 
   snapshot(): DatabaseSnapshot {
     this.#assertOpen()
-    const snapshot = new LmdbSnapshot(
-      this.#file,
-      this.#tables,
-      this.#root.useReadTransaction(),
-      () => this.#snapshots.delete(snapshot),
-    )
+    const transaction = this.#root.useReadTransaction()
+    const checksums = this.#verifier.select(() => this.#root.get(SEAL_KEY, { transaction }))
+    const getOpenTable = (name: string): Table => {
+      if (!this.#snapshots.has(snapshot)) throw new Error('The snapshot is closed')
+      return getTable(this.#tables, name)
+    }
+    const snapshot: DatabaseSnapshot = {
+      get: (table, key) => {
+        try {
+          const value = getOpenTable(table).get(key, { transaction })
+          return this.#verifier.verify(table, key, value, checksums)
+        } catch (error) {
+          return this.#fail(error)
+        }
+      },
+      entries: (table, range = {}) => {
+        const entries = this.#readEntries(withPooledValues(getOpenTable(table)), range, transaction)
+        return this.#verifier.verifyScan(table, range, entries, () => checksums)
+      },
+      close: () => {
+        if (this.#snapshots.delete(snapshot)) transaction.done()
+      },
+    }
     this.#snapshots.add(snapshot)
     return snapshot
   }
@@ -223,6 +260,30 @@ class LmdbDatabase implements Database {
     })
   }
 
+  *#readEntries(
+    table: Table,
+    range: KeyRange,
+    transaction?: Transaction,
+  ): Generator<readonly [string, Uint8Array]> {
+    if (range.to === '' || (range.limit !== undefined && range.limit <= 0)) return
+    const options = { ...toRangeOptions(range), ...(transaction && { transaction }) }
+    try {
+      for (const { key, value } of table.getRange(options)) yield [key, value]
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  /** Throws the error of a read. After damage, nothing that depends on the read may be written. */
+  #fail(cause: unknown): never {
+    const error = toDamageError(this.#file.path, cause) ?? cause
+    if (error instanceof DatabaseDamaged && !(this.#failure instanceof DatabaseDamaged)) {
+      this.#failure = error
+      this.onDamage?.(error)
+    }
+    throw error
+  }
+
   /** Reserves room for a batch in a map that cannot grow. Returns its size in bytes. */
   #reserve(batch: readonly DatabaseWrite[]): number {
     const fileBytes = this.sizes().totalBytes + this.#reservedBytes
@@ -240,52 +301,9 @@ class LmdbDatabase implements Database {
   }
 }
 
-class LmdbSnapshot implements DatabaseSnapshot, DatabaseReader {
-  readonly #file: DatabaseFile
-  readonly #tables: ReadonlyMap<string, Table>
-  readonly #onClosed: () => void
-  #transaction: Transaction | undefined
-
-  constructor(
-    file: DatabaseFile,
-    tables: ReadonlyMap<string, Table>,
-    transaction: Transaction,
-    onClosed: () => void,
-  ) {
-    this.#file = file
-    this.#tables = tables
-    this.#transaction = transaction
-    this.#onClosed = onClosed
-  }
-
-  get(table: string, key: string): Uint8Array | undefined {
-    try {
-      return getTable(this.#tables, table).get(key, { transaction: this.#getOpenTransaction() })
-    } catch (error) {
-      throw toDamageError(this.#file.path, error) ?? error
-    }
-  }
-
-  entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
-    const pooled = withPooledValues(getTable(this.#tables, table))
-    return readEntries(this.#file, pooled, range, this.#getOpenTransaction())
-  }
-
-  close(): void {
-    this.#transaction?.done()
-    this.#transaction = undefined
-    this.#onClosed()
-  }
-
-  #getOpenTransaction(): Transaction {
-    if (!this.#transaction) throw new Error('The snapshot is closed')
-    return this.#transaction
-  }
-}
-
 /**
- * The result of `getStats`, for which `lmdb` has no type. `lastPageNumber` is for the whole file,
- * the other page counts are for one table.
+ * The result of `getStats`, for which `lmdb` has no type. The counts of pages are for one table,
+ * the rest is for the whole file.
  */
 interface Stats {
   readonly pageSize: number
@@ -293,6 +311,7 @@ interface Stats {
   readonly treeLeafPageCount: number
   readonly overflowPages: number
   readonly lastPageNumber: number
+  readonly lastTxnId: number
 }
 
 /** Encodes each character of a key as one byte. */
@@ -305,35 +324,14 @@ const keyEncoder = {
 }
 
 /**
- * Reads the entries of a range. For a reverse range, `lmdb` expects the upper bound in `start` and
- * the lower one in `end`. An empty key means no bound.
+ * Converts a range. For a reverse one, `lmdb` expects the upper bound in `start` and the lower one in
+ * `end`. An empty key means no bound.
  */
-function* readEntries(
-  file: DatabaseFile,
-  table: Table,
-  range: KeyRange,
-  transaction: Transaction | undefined,
-): Generator<readonly [string, Uint8Array]> {
-  const { from = '', to, reverse = false, limit } = range
-  if (to === '' || (limit !== undefined && limit <= 0)) return
-  const options = {
-    ...(reverse
-      ? {
-          start: to ?? '',
-          end: from,
-          reverse,
-          exclusiveStart: to !== undefined,
-          inclusiveEnd: true,
-        }
-      : { start: from, end: to ?? '' }),
-    ...(limit === undefined ? {} : { limit }),
-    ...(transaction ? { transaction } : {}),
-  }
-  try {
-    for (const { key, value } of table.getRange(options)) yield [key, value]
-  } catch (error) {
-    throw toDamageError(file.path, error) ?? error
-  }
+function toRangeOptions({ from = '', to, reverse = false, limit }: KeyRange) {
+  const bounds = reverse
+    ? { start: to ?? '', end: from, reverse, exclusiveStart: to !== undefined, inclusiveEnd: true }
+    : { start: from, end: to ?? '' }
+  return limit === undefined ? bounds : { ...bounds, limit }
 }
 
 function getTable(tables: ReadonlyMap<string, Table>, name: string): Table {

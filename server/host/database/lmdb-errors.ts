@@ -3,7 +3,7 @@
 import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { getSystemErrorName } from 'node:util'
-import { DatabaseDamaged } from './lmdb-check.js'
+import { DatabaseDamaged } from './database-damaged.js'
 
 /**
  * A disk with fewer free bytes than this counts as full: a commit that fails for lack of space may
@@ -22,8 +22,8 @@ const WINDOWS_CODES: Readonly<Record<number, string>> = {
   1295: 'EDQUOT',
 }
 
-/** MDB_PAGE_NOTFOUND and MDB_CORRUPTED. */
-const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796])
+/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED, MDB_CURSOR_FULL and MDB_INCOMPATIBLE. */
+const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796, -30787, -30784])
 
 /** Returns {@link DatabaseDamaged} if LMDB has met an invalid page, otherwise undefined. */
 export function toDamageError(path: string, cause: unknown): DatabaseDamaged | undefined {

@@ -1,6 +1,5 @@
 /** Detection of damaged LMDB files. */
 
-import { execFile } from 'node:child_process'
 import {
   copyFileSync,
   mkdtempSync,
@@ -10,10 +9,12 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { promisify } from 'node:util'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from '@jest/globals'
-import { build } from 'esbuild'
+import { listSeeds } from '../../../test/support/depth.js'
+import { SeededRandom } from '../../../test/support/random.js'
+import type { Database, DatabaseReader } from './database.js'
 import { LmdbDatabases } from './lmdb.js'
 import { checkDatabase } from './lmdb-check.js'
 
@@ -37,22 +38,6 @@ async function createDatabase(entries: number, size = 700): Promise<string> {
   return path
 }
 
-/** Returns what a read throws. LMDB prints to its process's stderr when it meets a damaged page. */
-async function readInProcess(path: string, key: string): Promise<string> {
-  const program = `import { LmdbDatabases } from './server/host/database/lmdb.ts'
-    const database = await new LmdbDatabases().open(${JSON.stringify(path)}, ['a', 'b'])
-    try { database.get('a', '${key}') } catch (error) { console.log(error.message) }
-    await database.close()`
-  const stdin = { contents: program, resolveDir: resolve('.') }
-  const { outputFiles } = await build({
-    ...{ stdin, bundle: true, write: false },
-    ...{ format: 'esm', platform: 'node', packages: 'external' },
-  })
-  const running = promisify(execFile)(process.execPath, ['--input-type=module'])
-  running.child.stdin!.end(outputFiles[0]!.text)
-  return (await running).stdout
-}
-
 /** LMDB takes the page size of the system: 16 KiB on Apple's processors, and mostly 4 KiB elsewhere. */
 const PAGE = readFileSync(await createDatabase(0)).readUInt32LE(48)
 
@@ -61,7 +46,7 @@ describe('a database file is rejected if it is', () => {
     const opening = databases.open(path, ['a', 'b'])
     await expect(opening).rejects.toMatchObject({ code: 'DATABASE_DAMAGED' })
     await expect(opening).rejects.toThrow(`${path} is damaged`)
-    await expect(opening).rejects.toThrow('join the cluster again, or restore a backup')
+    await expect(opening).rejects.toThrow('If no other member has the data')
   }
 
   test.each([0, 24, 28, PAGE, PAGE + 24])('damaged from offset %i on', async (from) => {
@@ -77,7 +62,7 @@ describe('a database file is rejected if it is', () => {
     await expectDamaged(path)
   })
 
-  test('damaged below its root pages, once it is read or checked thoroughly', async () => {
+  test('damaged below its root pages', async () => {
     const path = await createDatabase(300)
     const content = readFileSync(path)
     for (let at = 0; at < content.length; at += PAGE) {
@@ -85,8 +70,7 @@ describe('a database file is rejected if it is', () => {
       if (page.includes(Buffer.alloc(700, 150))) page.fill(0)
     }
     writeFileSync(path, content)
-    await expect(checkDatabase(path, true)).rejects.toThrow(`${path} is damaged`)
-    expect(await readInProcess(path, 'k150')).toContain(`${path} is damaged`)
+    await expectDamaged(path)
   })
 
   test.each([0, 100, PAGE, PAGE + 904, 2 * PAGE, 5 * PAGE - 480, 65_536])(
@@ -115,6 +99,90 @@ describe('a database file is rejected if it is', () => {
     truncateSync(path, 200_000)
     await expectDamaged(path)
   })
+})
+
+test.each(listSeeds(1, 20))(
+  'a flipped bit is noticed, or changes no record, with seed %d',
+  async (seed) => {
+    const [random, path] = [new SeededRandom(seed), await createDatabase(600, 20)]
+    const database = await databases.open(path, ['a', 'b'])
+    // Overlapping batches must leave a seal too.
+    await Promise.all([
+      database.write([entry(7, 9_000)]),
+      database.write([{ ...entry(8, 1), table: 'b' }]),
+    ])
+    const read = (one: DatabaseReader) =>
+      ['a', 'b'].flatMap((table) =>
+        [...one.entries(table)].map(([key, value]) => `${key} ${value.join()}`),
+      )
+    const [records, intact] = [read(database), readFileSync(path)]
+    await database.close()
+    for (let i = 0; i < 300; i++) {
+      // Damage in the first two pages can undo the last commit, which the log repeats.
+      const at =
+        random.between(2, intact.length / PAGE - 1) * PAGE +
+        (i % 2 ? random.int(40) : random.int(PAGE))
+      writeFileSync(path, Buffer.from(intact).fill(intact[at]! ^ (1 << random.int(8)), at, at + 1))
+      const opened = await databases
+        .open(path, ['a', 'b'])
+        .catch(({ code }) => void expect(code).toBe('DATABASE_DAMAGED'))
+      if (opened !== undefined) expect([at, read(opened)]).toEqual([at, records])
+      await opened?.close()
+    }
+  },
+)
+
+describe.each([
+  ['a changed value', '<first>', '<fIrst>'],
+  ['a key that has left its range', 'k1<first>', 'z1<first>'],
+])('%s in an open database', (_, before, after) => {
+  const READS: Record<string, (database: Database) => unknown> = {
+    get: (database) => database.get('a', 'k1'),
+    scan: (database) => [...database.entries('a', { to: 'l' })],
+    'reverse scan': (database) => [...database.entries('a', { to: 'l', reverse: true })],
+    "snapshot's get": (database) => database.snapshot().get('a', 'k1'),
+    "snapshot's scan": (database) => [
+      ...database.snapshot().entries('a', { from: 'k1', to: 'k2' }),
+    ],
+  }
+
+  test.each(Object.keys(READS))('fails a %s, and all later writes', async (name) => {
+    const path = await createDatabase(1)
+    const database = await databases.open(path, ['a', 'b'])
+    const reported: Error[] = []
+    database.onDamage = (error) => reported.push(error)
+    await database.write([{ table: 'a', key: 'k1', value: Buffer.from('<first>') }])
+    writeFileSync(path, readFileSync(path, 'latin1').replace(before, after), {
+      encoding: 'latin1',
+      flag: 'r+',
+    })
+    expect(() => READS[name]!(database)).toThrow(`${path} is damaged`)
+    await expect(database.write([entry(5, 1)])).rejects.toBe(reported[0])
+    await database.close()
+    await expect(databases.open(path, ['a', 'b'])).rejects.toThrow(`${path} is damaged`)
+  })
+})
+
+test('reads during overlapping commits raise no false alarm', async () => {
+  const database = await databases.open(await createDatabase(50, 1), ['a', 'b'])
+  let isWriting = true
+  const write = async (first: number) => {
+    for (let n = first; n < first + 40; n++)
+      await database.write([entry(n % 70, n), { ...entry((n * 7) % 70, 0), value: undefined }])
+  }
+  const writing = Promise.all([write(0), write(100)]).finally(() => {
+    isWriting = false
+  })
+  for (; isWriting; await setImmediate()) {
+    const snapshot = database.snapshot()
+    for (let n = 0; n < 70; n++) database.get('a', `k${n}`)
+    const entries = [...database.entries('a')].length
+    await setImmediate()
+    expect([...snapshot.entries('a')]).toHaveLength(entries)
+    snapshot.close()
+  }
+  await writing
+  await database.close()
 })
 
 describe('a database file can be opened', () => {

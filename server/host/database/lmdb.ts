@@ -9,6 +9,7 @@ import {
   syncFile,
   withFile,
 } from '../../../client/host/files/file-system.js'
+import { Checksums } from './checksums.js'
 import type { Database, Databases } from './database.js'
 import { checkDatabase } from './lmdb-check.js'
 import { type DatabaseFile, openLmdbDatabase } from './lmdb-environment.js'
@@ -88,7 +89,7 @@ export class LmdbDatabases implements Databases {
     try {
       await resolveCopies(path)
       if ((await readFileSize(filePath)) === undefined) await this.#create(filePath, tables)
-      const dataBytes = await checkDatabase(filePath)
+      const checked = await checkDatabase(filePath)
       if (!HAS_DURABLE_COMMITS) file.handle = await openFile(filePath, 'r+')
       const databaseFile: DatabaseFile = {
         get path() {
@@ -98,7 +99,7 @@ export class LmdbDatabases implements Databases {
         close: (closeEnvironment) => this.#close(file, closeEnvironment),
       }
       return await this.#map(databaseFile, tables, {
-        dataBytes,
+        ...checked,
         isReplacement: replaces !== undefined,
       })
     } catch (error) {
@@ -171,14 +172,14 @@ export class LmdbDatabases implements Databases {
   async #map(
     file: DatabaseFile,
     tables: readonly string[],
-    { dataBytes = 0, isReplacement = false, noSync = false },
+    { dataBytes = 0, checksums = new Checksums(), isReplacement = false, noSync = false },
   ): Promise<Database> {
     await allocateLockFile(file.path)
     const wineMap = planWineMap(dataBytes)
     const maps = wineMap
       ? [wineMap]
       : planMaps({ dataBytes, wantedBytes: this.#mapBytes, isReplacement })
-    const database = await openLmdbDatabase(file, tables, maps, noSync)
+    const database = await openLmdbDatabase(file, tables, maps, checksums, noSync)
     if (database === undefined) throw createAddressSpaceError(file.path, dataBytes)
     return database
   }

@@ -223,10 +223,7 @@ export class Lessor {
     if (id === 0n) return
     const lease = this.#leases.get(id)
     if (lease === undefined)
-      throw new ConclaveError(
-        'DATABASE_DAMAGED',
-        `Corrupt database: lease ${id} of a key does not exist`,
-      )
+      throw new ConclaveError('DATABASE_DAMAGED', `lease ${id} of a key does not exist`)
     if (lease.keys.add(key).size === ENTRIES_MAX) this.#largeLeases.add(lease)
   }
 

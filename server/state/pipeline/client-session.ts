@@ -79,7 +79,7 @@ export class ClientSession {
     if (answers.length === 0 || first !== next)
       throw new ConclaveError(
         'DATABASE_DAMAGED',
-        `Corrupt database: unexpected answers at ${first} in session ${this.id}`,
+        `unexpected answers at ${first} in session ${this.id}`,
       )
     this.#batches.push(batch)
     const skipped = Math.max(0, this.acknowledged + 1 - first)
@@ -100,7 +100,7 @@ export class ClientSession {
     if (acknowledged <= applied && from <= acknowledged + 1 && to === applied && fits) return
     throw new ConclaveError(
       'DATABASE_DAMAGED',
-      `Corrupt database: session ${this.id} has answers ${from} to ${to}, expected ${acknowledged + 1} to ${applied}`,
+      `session ${this.id} has answers ${from} to ${to}, expected ${acknowledged + 1} to ${applied}`,
     )
   }
 

@@ -112,7 +112,7 @@ describe('kept answers', () => {
       const [record, ...answers] = [...client.bed.backend.entries('session')].map(([key]) => key)
       if (damage === 1) client.bed.backend.delete('session', record!)
       else client.bed.backend.delete('session', answers[damage - 2]!)
-      await expect(client.bed.restart()).rejects.toThrow('Corrupt database')
+      await expect(client.bed.restart()).rejects.toMatchObject({ code: 'DATABASE_DAMAGED' })
     }
   })
 })

@@ -108,10 +108,7 @@ export class Sessions {
     for (const [key, bytes] of backend.entries(TABLE)) {
       if (key.length > ID_LENGTH) {
         if (!session || !key.startsWith(session.key))
-          throw new ConclaveError(
-            'DATABASE_DAMAGED',
-            'Corrupt database: found answers without a session',
-          )
+          throw new ConclaveError('DATABASE_DAMAGED', 'found answers without a session')
         session.restore(AnswersRecord.decode(bytes))
       } else {
         session?.assertComplete()
@@ -292,10 +289,7 @@ export class Sessions {
   #restoreSession(key: string, record: SessionRecord): ClientSession {
     const id = Buffer.from(key, 'latin1').readBigInt64BE()
     if (this.#lessor.grantedIndex(id) !== record.grantedIndex)
-      throw new ConclaveError(
-        'DATABASE_DAMAGED',
-        `Corrupt database: the lease of session ${id} does not exist`,
-      )
+      throw new ConclaveError('DATABASE_DAMAGED', `the lease of session ${id} does not exist`)
     const session = new ClientSession(id, record.grantedIndex)
     session.applied = record.applied
     session.acknowledged = record.acknowledged
