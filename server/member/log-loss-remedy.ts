@@ -2,8 +2,8 @@
 
 import { resolve } from 'node:path'
 import type { MemberConfig } from '../config/config.js'
+import { DATA_LOSS_REMEDY, REPLACEMENT_REMEDY } from '../host/disk/disk-remedy.js'
 import type { StateMachine } from '../state/machine.js'
-import { DATA_LOSS_REMEDY, REPLACEMENT_REMEDY } from '../storage/disk-remedy.js'
 
 /**
  * Returns sentences of advice that fit the members in the database.

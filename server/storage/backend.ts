@@ -18,8 +18,8 @@ import type {
   KeyRange,
 } from '../host/database/database.js'
 import { DatabaseDamaged } from '../host/database/database-damaged.js'
+import { diskRemedy } from '../host/disk/disk-remedy.js'
 import type { DiskMeter } from '../host/meters.js'
-import { diskRemedy } from './disk-remedy.js'
 import { mergeEntries, Overlay } from './overlay.js'
 import { EARLY_COMMIT_TABLE } from './tables.js'
 

@@ -1,7 +1,7 @@
 /** The error for a damaged write-ahead log. */
 
 import { ConclaveError } from '../../client/errors.js'
-import { DATA_LOSS_REMEDY } from './disk-remedy.js'
+import { DATA_LOSS_REMEDY } from '../host/disk/disk-remedy.js'
 
 /** The log is damaged in a way that a crash cannot cause. Its files were not changed. */
 export class WalDamaged extends ConclaveError {

@@ -1,7 +1,7 @@
 /** The error for a database that does not contain what was written to it. */
 
 import { ConclaveError } from '../../../client/errors.js'
-import { DATA_LOSS_REMEDY } from '../../storage/disk-remedy.js'
+import { DATA_LOSS_REMEDY } from '../disk/disk-remedy.js'
 
 /** A database file is incomplete, unreadable, or has changed on the disk. */
 export class DatabaseDamaged extends ConclaveError {
