@@ -2,6 +2,7 @@
 
 import type { MessageStream } from '../host/calls/stream.js'
 import type { Clock } from '../host/clock.js'
+import type { Random } from '../host/random.js'
 import type { CallOptions, Channel, ChannelOptions, Transport } from '../host/transport.js'
 import type { Init } from '../wire/codec.js'
 import { findEtcdErrorName, isTokenRefusal } from '../wire/etcd-errors.js'
@@ -27,6 +28,7 @@ const FRESH_TOKENS_MAX = 3
 export interface AuthorizationDependencies {
   readonly tokens: Tokens
   readonly clock: Clock
+  readonly random: Random
   readonly waits: Waits
 }
 
@@ -53,6 +55,8 @@ export class AuthorizedChannel implements Channel {
   readonly #inner: Channel
   readonly #deps: AuthorizationDependencies
   #pendingToken: Promise<Token> | undefined
+  /** The refusal after which the pending token request has waited, if any. */
+  #delayedBy: RpcError | undefined
 
   constructor(inner: Channel, deps: AuthorizationDependencies) {
     this.#inner = inner
@@ -110,24 +114,35 @@ export class AuthorizedChannel implements Channel {
       this.#pendingToken,
       timeoutMs,
       signal,
-      createTokenTimeoutError,
+      // The back-off may have used up the time, and the password is the likely cause.
+      () => this.#delayedBy ?? createTokenTimeoutError(),
     )
   }
 
   async #authenticate(): Promise<Token> {
-    const { tokens } = this.#deps
+    const { tokens, clock, random, waits } = this.#deps
     const { username, password } = tokens.credentials
+    const { refusedLogin } = tokens
+    const delayMs = (refusedLogin?.retryAtMs ?? 0) - clock.now()
     try {
+      // Calls wait instead of failing, because the password may be right by now.
+      if (refusedLogin !== undefined && delayMs > 0) {
+        this.#delayedBy = refusedLogin.error
+        await waits.sleep(delayMs)
+      }
       const request = { name: username, password }
       const options = { timeoutMs: AUTHENTICATE_TIMEOUT_MS }
       const { token } = await this.#inner.call(Auth.authenticate, request, options)
       return tokens.setCurrent(token)
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
-      if (findEtcdErrorName(error.details) !== 'authNotEnabled') throw toNeverSentError(error)
+      const name = findEtcdErrorName(error.details)
+      if (name === 'authFailed') tokens.recordRefusal(error, clock.now(), random)
+      if (name !== 'authNotEnabled') throw toNeverSentError(error)
       return tokens.setCurrent(undefined)
     } finally {
       this.#pendingToken = undefined
+      this.#delayedBy = undefined
     }
   }
 }

@@ -336,9 +336,9 @@ export class Connection {
   }
 
   #addAuthorization(transport: Transport): Transport {
-    const { tokens, runningClock: clock } = this
+    const { tokens, random, runningClock: clock } = this
     if (tokens === undefined) return transport
-    return new AuthorizedTransport(transport, { tokens, clock, waits: this.#waits })
+    return new AuthorizedTransport(transport, { tokens, clock, random, waits: this.#waits })
   }
 
   #attempt<Request, Response>(

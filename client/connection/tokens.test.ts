@@ -187,6 +187,38 @@ describe('an auth token', () => {
     expect(clock.timerCount).toBe(0)
   })
 
+  test('is requested less often after a wrong password, and soon after it has become right', async () => {
+    const { client, clock, state } = createAuthenticatedClient()
+    state.authenticate = () => Promise.reject(etcdErrors.authFailed.error())
+    const codes = new Set<string>()
+    const repeat = async () => {
+      for (let i = 0; i < 100; i++)
+        codes.add((await expectFailure(client.kv.get('k', { timeoutMs: 100 }))).code)
+    }
+    const repeated = repeat()
+    await clock.run(1_000)
+    expect(state.tokenRequests).toBeLessThan(15)
+    await clock.run(10_000)
+    await repeated
+    expect([...codes]).toEqual(['unauthenticated'])
+    await expectFailure(client.kv.get('k'))
+    state.authenticate = async () => ({ token: state.token })
+    const got = client.kv.get('k')
+    await clock.run(500)
+    expect(await got).toBeNull()
+  })
+
+  test('is not requested after a back-off if the client has closed', async () => {
+    const { client, clock, state } = createAuthenticatedClient()
+    state.authenticate = () => Promise.reject(etcdErrors.authFailed.error())
+    await expectFailure(client.kv.get('k'))
+    const closed = expectFailure(client.kv.get('k'))
+    await flushPromises()
+    client.close()
+    expect((await closed).code).toBe('closed')
+    expect([clock.timerCount, state.tokenRequests]).toEqual([0, 1])
+  })
+
   test('that cannot be obtained with the given password makes watches fail', async () => {
     const { client, state } = createAuthenticatedClient()
     state.authenticate = () => {

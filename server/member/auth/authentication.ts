@@ -86,7 +86,7 @@ export class Authentication {
       const user = auth().findUser(name)
       if (user?.hasNoPassword) throw authErrors.noPasswordUser.error()
       const { revision } = auth()
-      if (!(await this.#verifier.verify(user, password, signal)))
+      if (!(await this.#verifier.verify({ name, password, user, revision }, signal)))
         throw etcdErrors.authFailed.error()
       try {
         return await tokens.issue(name, revision)
