@@ -91,8 +91,8 @@ export const ADVICE = {
     'The revision has been compacted. Read the current state and continue from its revision.',
   'future-revision': 'The revision does not exist yet. Wait until the store has reached it.',
   /**
-   * The store has no room for the write. Check `outcomeUnknown`, and then free space or raise the
-   * limit.
+   * The store has no room for the write, or a member has no memory for more watches or streams of
+   * this client. Check `outcomeUnknown`, and then free space or raise the limit.
    */
   'no-space':
     'The database has reached its quota, or keys and leases fill the memory of a member. Delete keys or revoke leases, then compact. On etcd, also defragment and disarm the alarm.',

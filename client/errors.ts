@@ -20,7 +20,7 @@ import {
   resolveStatus,
 } from './wire/etcd-errors.js'
 import { RpcError, Status } from './wire/status.js'
-import { readUserRefusal } from './wire/user-limits.js'
+import { CLIENT_REFUSED, readUserRefusal } from './wire/user-limits.js'
 
 export type { ErrorCode } from './error-codes.js'
 
@@ -203,6 +203,7 @@ function toErrorCode(error: RpcError): AdvisedCode {
   const name = findEtcdErrorName(error.details)
   if (name !== undefined) return CODE_BY_ETCD_NAME[name]
   if (error.details.startsWith(BACKLOG_REFUSED)) return 'no-space'
+  if (error.details.startsWith(CLIENT_REFUSED)) return 'no-space'
   if (error.details === answerTooLarge.text) return 'answer-too-large'
   // The request was never sent. The cause says why the client had no connection or no address.
   if (error.neverSent && error.code !== Status.CANCELLED && error.cause instanceof ConclaveError)

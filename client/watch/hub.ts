@@ -204,7 +204,8 @@ export class WatchHub implements SharedStreamListener<WatchResponse>, FeedHub {
   onBroken(error: RpcError): boolean {
     this.#detachFeeds()
     const failure = ConclaveError.from(error)
-    if (isPermanentFailure(error)) this.#failAll(failure)
+    // Watches that have filled the memory of one member would fill that of the next.
+    if (isPermanentFailure(error) || failure.code === 'no-space') this.#failAll(failure)
     else for (const feed of [...this.#feeds]) feed.onStreamBroken(failure)
     return this.#feeds.size > 0
   }

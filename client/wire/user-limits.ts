@@ -19,8 +19,12 @@ export const USER_REFUSED = `${BACKLOG_REFUSED}The user `
 /** Start of the text of a refusal for another user's lease. The rest is for the user. */
 export const LEASE_REFUSED = 'conclave: permission denied: '
 
-/** Returns the sentences in the text of either refusal; undefined for any other error. */
+/** Start of the text of a refusal for the client that holds the most memory. */
+export const CLIENT_REFUSED = 'conclave: no memory for the client: '
+
+/** Returns the sentences in the text of these refusals; undefined for any other error. */
 export function readUserRefusal(text: string): string | undefined {
+  if (text.startsWith(CLIENT_REFUSED)) return text.slice(CLIENT_REFUSED.length)
   if (text.startsWith(USER_REFUSED)) return text.slice(BACKLOG_REFUSED.length)
   return text.startsWith(LEASE_REFUSED) ? text.slice(LEASE_REFUSED.length) : undefined
 }

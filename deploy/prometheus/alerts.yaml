@@ -149,6 +149,17 @@ groups:
           summary: "Keys and leases on {{ $labels.instance }} use over 85% of its heap quota"
           description: Delete keys, keep less history, or give the members more memory.
 
+      - alert: ConclaveClientMemoryNearlyFull
+        expr: |-
+          conclave_client_memory_largest_bytes{job=~"conclave.*"}
+          and ignoring (client) conclave_client_memory_used_bytes{job=~"conclave.*"}
+          / conclave_client_memory_limit_bytes{job=~"conclave.*"} > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients use over 80% of their memory on {{ $labels.instance }}, and the {{ $labels.client }} holds the most"
+          description: At 100%, its new watches and streams are refused. Look for watches or clients that it never closes, or give the members more memory.
+
       - alert: ConclaveUserNearLimit
         expr: max by (job, user, limit) (conclave_user_limit_used_ratio{job=~"conclave.*"}) > 0.8
         for: 5m

@@ -1,6 +1,7 @@
 /** Tests that calls and streams fail while the member is stopped or has no leader. */
 
 import { describe, expect, test } from '@jest/globals'
+import { silentLog } from '../../client/host/log.js'
 import type { Metadata } from '../../client/host/transport.js'
 import { InProcessTransport } from '../../client/host/transport-inprocess.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
@@ -8,6 +9,7 @@ import { KV, Watch } from '../../client/wire/methods.js'
 import type { RpcError } from '../../client/wire/status.js'
 import { VirtualClock } from '../../test/support/clock/virtual-clock.js'
 import { InFlightCalls } from '../member/in-flight-calls.js'
+import { ClientMemory } from '../member/isolation/client-memory.js'
 import type { Member } from '../member/member.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from './checked-routes.js'
 
@@ -35,7 +37,8 @@ class TestBed {
     const member = {
       config: { electionTimeoutMs: ELECTION_MS },
       calls: new InFlightCalls(),
-      authentication: { isEnabled: false },
+      authentication: { isEnabled: false, identify: () => ({ username: '' }) },
+      clientMemory: new ClientMemory({ clock: this.clock, log: silentLog }),
       machine: { auth: { isEnabled: false, revision: 1 } },
       assertReadable: () => {
         if (this.unreadable !== undefined) throw this.unreadable

@@ -10,19 +10,22 @@ import { toRpcError } from '../../client/host/calls/failure.js'
 import {
   type CallContext,
   type Route,
-  type StreamHandler,
   streaming,
   type UnaryHandler,
   unary,
 } from '../../client/host/calls/service.js'
+import type { MessageStream } from '../../client/host/calls/stream.js'
 import type { Clock, Timer } from '../../client/host/clock.js'
+import type { Init } from '../../client/wire/codec.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { Method, MethodKind } from '../../client/wire/method.js'
 import { KV } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { withCloseCallback } from '../host/network/with-close-callback.js'
+import type { Holding } from '../member/isolation/client-memory.js'
 import type { Member } from '../member/member.js'
 import { authorizeRead } from './authorize-read.js'
+import { holdStream } from './held-calls.js'
 import { getRpc } from './rpc-table.js'
 
 /** A stream that requires a leader fails after this many election timeouts without one. */
@@ -62,13 +65,18 @@ export function createCheckedUnaryRoute<Request, Response>(
 /**
  * Creates a route for a streaming method. The stream ends when the member stops or is removed.
  *
+ * @param handler adds to the holding what it keeps for the client, beyond an idle stream.
  * @throws {Error} if the method has no access rule.
  */
 export function createCheckedStreamRoute<Request, Response>(
   member: Member,
   clock: Clock,
   method: Method<Request, Response, Exclude<MethodKind, 'unary'>>,
-  handler: StreamHandler<Request, Response>,
+  handler: (
+    stream: MessageStream<Request, Init<Response>>,
+    context: CallContext,
+    holding: Holding,
+  ) => void,
 ): Route {
   const { access, onLearner } = getRpc(method)
   const effects = typeof access === 'object' ? access : undefined
@@ -98,16 +106,19 @@ export function createCheckedStreamRoute<Request, Response>(
     const release = () => {
       for (const each of releases) each()
     }
+    const holding = holdStream(member, method.path, stream, context)
+    if (holding === undefined) return release()
+    releases.push(() => holding.release())
     const served = withCloseCallback(stream, release)
     const isWaiting = needsLeader && member.raft.leader === 0n
     const admit = async () => {
       if (isWaiting) await member.waitForElection()
       if (effects !== undefined) await authorizeRead(member, context, effects)
     }
-    if (effects === undefined && !isWaiting) handler(served, context)
+    if (effects === undefined && !isWaiting) handler(served, context, holding)
     else
       admit().then(
-        () => handler(served, context),
+        () => handler(served, context, holding),
         (error) => {
           // Without a handler, nothing reports that the stream has closed.
           release()

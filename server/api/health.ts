@@ -12,6 +12,7 @@ import { Health } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { withCloseCallback } from '../host/network/with-close-callback.js'
 import type { Member } from '../member/member.js'
+import { holdStream } from './held-calls.js'
 
 /** Creates the routes for the health service. */
 export function createHealthService(member: Member): ServiceTable {
@@ -24,7 +25,9 @@ export function createHealthService(member: Member): ServiceTable {
       return check()
     }),
     unary(Health.list, () => ({ statuses: [{ key: '', value: check() }] })),
-    streaming(Health.watch, (stream) => {
+    streaming(Health.watch, (stream, context) => {
+      const holding = holdStream(member, Health.watch.path, stream, context)
+      if (holding === undefined) return
       let hasRequest = false
       const release = member.onStop(() => stream.fail(etcdErrors.stopped.error()))
       withCloseCallback(stream, release).receive({
@@ -39,7 +42,7 @@ export function createHealthService(member: Member): ServiceTable {
           if (!hasRequest)
             stream.fail(new RpcError(Status.INVALID_ARGUMENT, 'the stream ended without a request'))
         },
-        close() {},
+        close: () => holding.release(),
       })
     }),
   ]

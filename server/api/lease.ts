@@ -20,6 +20,7 @@ import { Lease } from '../../client/wire/methods.js'
 import { RpcError } from '../../client/wire/status.js'
 import { KEEP_ALIVES_WAITING_MAX } from '../config/limits.js'
 import type { Credentials } from '../member/auth/authentication.js'
+import type { Holding } from '../member/isolation/client-memory.js'
 import type { Member } from '../member/member.js'
 import { encodeKey } from '../mvcc/interval.js'
 import { USER } from '../state/auth/effects.js'
@@ -27,6 +28,9 @@ import { authorizeRead } from './authorize-read.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from './checked-routes.js'
 import { proposeCommand } from './propose-command.js'
 import { validateRequest } from './validate-request.js'
+
+/** Heap in bytes of a renewal that waits for the leader. */
+const RENEWAL_BYTES = 1_500
 
 /** Creates the routes for the Lease service. */
 export function createLeaseService(member: Member, clock: Clock, random: Random): ServiceTable {
@@ -37,8 +41,8 @@ export function createLeaseService(member: Member, clock: Clock, random: Random)
     createCheckedUnaryRoute(member, Lease.leaseRevoke, ({ ID }, context) =>
       proposeCommand<LeaseRevokeResponse>(member, { leaseRevoke: { ID } }, context),
     ),
-    createCheckedStreamRoute(member, clock, Lease.leaseKeepAlive, (stream, credentials) =>
-      keepAlive(member, stream, credentials),
+    createCheckedStreamRoute(member, clock, Lease.leaseKeepAlive, (stream, credentials, holding) =>
+      keepAlive(member, stream, credentials, holding),
     ),
     createCheckedUnaryRoute(member, Lease.leaseTimeToLive, (request) =>
       timeToLive(member, request),
@@ -87,6 +91,7 @@ function keepAlive(
   member: Member,
   stream: MessageStream<LeaseKeepAliveRequest, Init<LeaseKeepAliveResponse>>,
   credentials: Credentials,
+  holding: Holding,
 ): void {
   let pendingCount = 0
   let hasEnded = false
@@ -98,6 +103,7 @@ function keepAlive(
     } catch (error) {
       stream.fail(toRpcError(error))
     }
+    holding.add(-RENEWAL_BYTES)
     if (pendingCount-- === KEEP_ALIVES_WAITING_MAX) stream.resume()
     if (hasEnded && pendingCount === 0) stream.end()
   }
@@ -105,6 +111,7 @@ function keepAlive(
   stream.receive({
     message({ ID }) {
       const renewal = renew(member, credentials, ID)
+      holding.add(RENEWAL_BYTES)
       if (++pendingCount === KEEP_ALIVES_WAITING_MAX) stream.pause()
       if (pendingCount === 1) tail = respond(renewal)
       else {

@@ -9,6 +9,7 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type { LifelineRequest, LifelineResponse } from '../../client/wire/generated/lifeline.js'
 import { Lifeline } from '../../client/wire/methods.js'
 import { LIFELINE_LEASES_MAX } from '../config/limits.js'
+import type { Holding } from '../member/isolation/client-memory.js'
 import type { BoundLease } from '../member/lifelines.js'
 import type { Member } from '../member/member.js'
 import { ANONYMOUS, type Caller } from '../state/auth/authorize.js'
@@ -17,12 +18,15 @@ import { createCheckedStreamRoute } from './checked-routes.js'
 
 type LifelineStream = MessageStream<LifelineRequest, Init<LifelineResponse>>
 
+/** Heap of a bound lease in bytes. */
+const LEASE_BYTES = 140
+
 /** Creates the routes for the Lifeline service; none with `--enable-lifelines=false`. */
 export function createLifelineService(member: Member, clock: Clock): ServiceTable {
   if (!member.config.enableLifelines) return []
   return [
-    createCheckedStreamRoute(member, clock, Lifeline.hold, (stream, context) => {
-      const hold = new Hold(member, stream, context)
+    createCheckedStreamRoute(member, clock, Lifeline.hold, (stream, context, holding) => {
+      const hold = new Hold(member, stream, context, holding)
       hold.welcome().catch((error) => stream.fail(toRpcError(error)))
     }),
   ]
@@ -33,12 +37,14 @@ class Hold {
   readonly #member: Member
   readonly #stream: LifelineStream
   readonly #context: CallContext
+  readonly #holding: Holding
   readonly #leases = new Map<bigint, BoundLease>()
   readonly #closed: Promise<void>
   #caller: Caller = ANONYMOUS
   #hasRequest = false
 
-  constructor(member: Member, stream: LifelineStream, context: CallContext) {
+  constructor(member: Member, stream: LifelineStream, context: CallContext, holding: Holding) {
+    this.#holding = holding
     this.#member = member
     this.#stream = stream
     this.#context = context
@@ -70,7 +76,7 @@ class Hold {
   async #handle(request: LifelineRequest): Promise<void> {
     const { lease: id, delayMs, unbind } = request
     if (!this.#hasRequest) this.#watch(request)
-    this.#leases.delete(id)
+    if (this.#leases.delete(id)) this.#holding.add(-LEASE_BYTES)
     if (unbind) return
     this.#stream.pause()
     // The client may have granted the lease through another member.
@@ -79,7 +85,8 @@ class Hold {
     const isBound =
       lessor.has(id) &&
       this.#member.isolation.mayRevoke(this.#caller.username, id) &&
-      this.#leases.size < LIFELINE_LEASES_MAX
+      this.#leases.size < LIFELINE_LEASES_MAX &&
+      this.#holding.admit(LEASE_BYTES) === undefined
     if (isBound) this.#leases.set(id, { id, delayMs, appliedIndex })
     this.#respond({ lease: id, isBound })
   }

@@ -17,6 +17,7 @@ import { Pipeline } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { PIPELINE_CALLS_MAX } from '../config/limits.js'
 import type { Credentials } from '../member/auth/authentication.js'
+import type { Holding } from '../member/isolation/client-memory.js'
 import type { Member } from '../member/member.js'
 import type { QueuedCall } from '../member/pipeline/pipeline-call-queue.js'
 import {
@@ -33,17 +34,32 @@ import { validatePipelineCall } from './validate-pipeline-call.js'
 
 type Stream = MessageStream<PipelineRequest, Init<PipelineResponse>>
 
+/** Heap in bytes of a call whose response has not been sent. */
+const CALL_BYTES = 550
+
 /** Creates the route for the Pipeline service. */
 export function createPipelineService(member: Member, clock: Clock): ServiceTable {
   const meters = createCallMeters(member)
   return [
-    createCheckedStreamRoute(member, clock, Pipeline.open, (stream, context) =>
-      serve(member, stream, context, new PipelineMeter(member.monitor, meters, context.peer)),
+    createCheckedStreamRoute(member, clock, Pipeline.open, (stream, context, holding) =>
+      serve(
+        member,
+        stream,
+        context,
+        holding,
+        new PipelineMeter(member.monitor, meters, context.peer),
+      ),
     ),
   ]
 }
 
-function serve(member: Member, stream: Stream, context: CallContext, meter: PipelineMeter): void {
+function serve(
+  member: Member,
+  stream: Stream,
+  context: CallContext,
+  holding: Holding,
+  meter: PipelineMeter,
+): void {
   let pipeline: ServerPipelineStream | undefined
   let user = ANONYMOUS
   let hasHello = false
@@ -55,7 +71,7 @@ function serve(member: Member, stream: Stream, context: CallContext, meter: Pipe
     member.assertReadable()
     const { session, grantedIndex: expectedIndex } = hello
     const reader = new PipelineReader(member, caller, hello.acceptsRangeParts, context)
-    const client = createPipelineClient(member, stream, reader, meter)
+    const client = createPipelineClient(member, stream, reader, meter, holding)
     const opened = member.pipelines.open(session, client, expectedIndex, caller)
     pipeline = opened.stream
     user = caller
@@ -77,6 +93,7 @@ function serve(member: Member, stream: Stream, context: CallContext, meter: Pipe
             new RpcError(Status.UNAVAILABLE, 'the user of the pipeline has changed'),
           )
         checkToken(member, stream, context)
+        holding.add(request.calls.length * CALL_BYTES)
         return handleRequest(member, stream, pipeline, meter, user, request)
       }
       if (hasHello || request.hello === undefined || request.calls.length > 0)
@@ -153,10 +170,12 @@ function createPipelineClient(
   stream: Stream,
   reader: PipelineReader,
   meter: PipelineMeter,
+  holding: Holding,
 ): PipelineClient {
   return {
     send(answers) {
       meter.onAnswers(answers)
+      holding.add(-answers.length * CALL_BYTES)
       const { clusterId, memberId, raftTerm } = member.header()
       const leaderId = member.isLeader ? 0n : member.raft.leader
       return stream.send({ answers, clusterId, memberId, raftTerm, leaderId })

@@ -14,6 +14,7 @@ import type {
 import { Watch } from '../../client/wire/methods.js'
 import { formatStatus, type RpcError } from '../../client/wire/status.js'
 import type { Credentials } from '../member/auth/authentication.js'
+import type { Holding } from '../member/isolation/client-memory.js'
 import type { Member } from '../member/member.js'
 import { ANONYMOUS, type Caller, findRejection, renewCaller } from '../state/auth/authorize.js'
 import { createCheckedStreamRoute } from './checked-routes.js'
@@ -21,8 +22,8 @@ import { createCheckedStreamRoute } from './checked-routes.js'
 /** Creates the route for the Watch service. */
 export function createWatchService(member: Member, clock: Clock): ServiceTable {
   return [
-    createCheckedStreamRoute(member, clock, Watch.watch, (stream, credentials) =>
-      serve(member, stream, credentials),
+    createCheckedStreamRoute(member, clock, Watch.watch, (stream, credentials, holding) =>
+      serve(member, stream, credentials, holding),
     ),
   ]
 }
@@ -31,6 +32,7 @@ function serve(
   member: Member,
   stream: MessageStream<WatchRequest, Init<WatchResponse>>,
   credentials: Credentials,
+  holding: Holding,
 ): void {
   /** The user of the last watch. */
   let caller = ANONYMOUS
@@ -51,6 +53,11 @@ function serve(
       const rejection = findRejection(machine, user, [{ access: 'read', keys }])
       return rejection && formatCancelReason(rejection.error())
     },
+    memory: {
+      admit: (bytes) => holding.admit(bytes),
+      add: (bytes) => holding.add(bytes),
+      isShort: () => member.clientMemory.isShort,
+    },
     pause() {
       isFull = true
       updateFlow()
@@ -63,6 +70,10 @@ function serve(
     // member.
     closed: () => stream.fail(etcdErrors.stopped.error()),
   })
+  const endStream = holding.evict
+  holding.evict = (reason) => {
+    if (!watches.cancelNewest(reason)) endStream(reason)
+  }
   const create = (request: WatchCreateRequest, user: Caller) => {
     caller = user
     isCreating = true

@@ -8,6 +8,7 @@
  */
 
 import type { ServiceTable } from '../../client/host/calls/service.js'
+import { holdConnection } from '../api/held-calls.js'
 import { createClientServices } from '../api/services.js'
 import { BackupSchedule } from '../backup/backup-schedule.js'
 import { createPeerService } from '../cluster/peer-service.js'
@@ -66,7 +67,7 @@ export async function assembleMember(
       collectBackupMetrics(backups?.state, config.backupIntervalMs),
     )
     listeners.servePeers(createPeerService(member.peerTarget), http)
-    void member.recovered.then(() => member.isRunning && listeners.serveClients(services))
+    void member.recovered.then(() => member.isRunning && listeners.serveClients(member, services))
     return { member, listeners, services }
   } catch (error) {
     await listeners.close()
@@ -88,6 +89,7 @@ export class MemberListeners {
   #resolveClientServices: (table: ServiceTable) => void = () => {}
   /** Set before the first connection is served. */
   #http: HttpHandlers | undefined
+  #member: Member | undefined
 
   constructor(host: Host, config: MemberConfig) {
     this.#host = host
@@ -122,12 +124,20 @@ export class MemberListeners {
       limits: this.#config,
     }
     const http: HttpHandler = (request, response) => this.#http!.client(request, response)
-    await this.#listenOn(this.clients, listenClientUrls, this.#clientServices, {
+    const clientOptions = {
       ...options,
+      holdConnection: (peer: string, close: () => void) =>
+        holdConnection(this.#member!, peer, close),
+    }
+    await this.#listenOn(this.clients, listenClientUrls, this.#clientServices, {
+      ...clientOptions,
       http: listenClientHttpUrls.length === 0 ? http : undefined,
     })
     const noServices = this.#clientServices.then(() => [])
-    await this.#listenOn(this.clientHttp, listenClientHttpUrls, noServices, { ...options, http })
+    await this.#listenOn(this.clientHttp, listenClientHttpUrls, noServices, {
+      ...clientOptions,
+      http,
+    })
     // A liveness probe must not fail while the member replays its log.
     const noPeerServices = this.#peerServices.then(() => [])
     await this.#listenOn(this.metrics, listenMetricsUrls, noPeerServices, {
@@ -147,7 +157,8 @@ export class MemberListeners {
     this.#resolvePeerServices(services)
   }
 
-  serveClients(services: ServiceTable): void {
+  serveClients(member: Member, services: ServiceTable): void {
+    this.#member = member
     this.#resolveClientServices(services)
   }
 

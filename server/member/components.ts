@@ -26,6 +26,7 @@ import type { TokenSettings } from './auth/token-settings.js'
 import type { BootResult } from './boot.js'
 import { EventLog } from './event-log.js'
 import { InFlightCalls } from './in-flight-calls.js'
+import { ClientMemory } from './isolation/client-memory.js'
 import { UserIsolation } from './isolation/user-isolation.js'
 import { LeaderAbsenceWarning } from './leader/leader-absence-warning.js'
 import { LeaderFailover } from './leader/leader-failover.js'
@@ -97,6 +98,8 @@ export class MemberComponents {
   readonly backlogs: BacklogLimit
   /** Refuses the writes by which one user could stop the others. */
   readonly isolation: UserIsolation
+  /** Refuses the client that holds the most when the heap is nearly full. */
+  readonly clientMemory: ClientMemory
   /** Tracks which revisions watchers and readers still need. */
   readonly historyUse: HistoryUse
   readonly autoCompaction: AutoCompaction
@@ -276,6 +279,7 @@ export class MemberComponents {
       space: this.space,
       spaceManager: this.spaceManager,
     })
+    this.clientMemory = new ClientMemory({ clock, log, heap: host.heap })
     this.leaseCalls = new LeaseCalls({
       clock,
       peers: this.peers,
@@ -416,6 +420,7 @@ export class MemberComponents {
     const { host, config, tokenSettings: settings } = this.deps
     const shared = {
       clock: host.clock,
+      memory: this.clientMemory,
       auth: () => this.machine.auth,
       readBarrier: () => this.reads.barrier(),
     }

@@ -68,6 +68,7 @@ export class Lifecycle {
       this.#components.eventLog.onTick()
       this.#components.revisionSampler.onTick()
       this.#components.recovery.onTick()
+      this.#components.clientMemory.measure()
     })
   }
 
@@ -122,6 +123,7 @@ export class Lifecycle {
     components.lifelines.stop()
     components.recovery.stop()
     components.watchHub.close()
+    components.clientMemory.stop()
     components.peers.close()
     for (const run of [...this.#onStop.drain()]) run()
   }

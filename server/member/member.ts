@@ -27,6 +27,7 @@ import { type BootResult, boot } from './boot.js'
 import { MemberComponents, type MemberDependencies } from './components.js'
 import { runInitialCheck } from './corruption/initial-check.js'
 import type { InFlightCalls } from './in-flight-calls.js'
+import type { ClientMemory } from './isolation/client-memory.js'
 import type { UserIsolation } from './isolation/user-isolation.js'
 import type { LeaseCalls } from './leader/lease-calls.js'
 import { Lifecycle } from './lifecycle.js'
@@ -74,6 +75,8 @@ export class Member {
   readonly backlogs: BacklogLimit
   /** Refuses the writes by which one user could stop the others. */
   readonly isolation: UserIsolation
+  /** Refuses the client that holds the most when the heap is nearly full. */
+  readonly clientMemory: ClientMemory
   /** Tracks which revisions watchers and readers still need. */
   readonly historyUse: HistoryUse
   readonly pipelines: Pipelines
@@ -143,6 +146,7 @@ export class Member {
     this.space = components.space
     this.backlogs = components.backlogs
     this.isolation = components.isolation
+    this.clientMemory = components.clientMemory
     this.historyUse = components.historyUse
     this.pipelines = components.pipelines
     this.lifelines = components.lifelines

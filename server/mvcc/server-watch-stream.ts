@@ -17,7 +17,7 @@ import type {
   WatchCreateRequest,
   WatchResponse,
 } from '../../client/wire/generated/rpc.js'
-import { type Interval, toInterval } from './interval.js'
+import { type Interval, isPoint, toInterval } from './interval.js'
 import { ServerWatcher, type WatcherOutput } from './server-watcher.js'
 import {
   countEvents,
@@ -27,6 +27,16 @@ import {
   splitIntoFragments,
   toEventMessages,
 } from './watch-response.js'
+
+/** Counts the heap that a stream uses for its watchers and its queue. */
+export interface WatchMemory {
+  /** Counts the bytes of a new watcher, or returns why it is refused. */
+  admit(bytes: number): string | undefined
+  /** Counts more bytes, or fewer. */
+  add(bytes: number): void
+  /** Whether events should stay in the history while the client does not read. */
+  isShort(): boolean
+}
 
 /** Receives the responses of a stream. */
 export interface WatchSink {
@@ -44,6 +54,8 @@ export interface WatchSink {
    * created and when permissions change. Default: the client may watch all keys.
    */
   findRejection?(interval: Interval): string | undefined
+  /** Default: the memory is not counted. */
+  readonly memory?: WatchMemory
   /** Stops reading requests until `resume`, because too many responses are queued. */
   pause?(): void
   resume?(): void
@@ -95,7 +107,20 @@ interface PendingResponse {
   readonly revision: number
   readonly events: readonly EncodedWatchEvent[]
   readonly bytes: number
+  readonly heapBytes: number
 }
+
+/** Heap in bytes of a watcher without its keys, and what one of a range needs in addition. */
+const WATCHER_BYTES = 330
+const RANGE_BYTES = 140
+/** Heap in bytes of a queued response, and of each of its events, whose bytes are not on the heap. */
+const RESPONSE_BYTES = 200
+const EVENT_BYTES = 150
+/** Heap of a reserved id in bytes. */
+const ID_BYTES = 40
+
+/** Share of the watchers that one search for the newest ones finds. */
+const NEWEST_SHARE = 1 / 16
 
 const NO_EVENTS: readonly EncodedWatchEvent[] = []
 
@@ -116,6 +141,8 @@ export class ServerWatchStream implements WatcherOutput {
    * them, as in etcd.
    */
   readonly #compactedIds = new Set<number>()
+  /** The next watchers for {@link cancelNewest}, the newest last. */
+  #newestIds: number[] | undefined
   #nextId = 0
   #queue: PendingResponse[] = []
   /** Index of the first queued response. */
@@ -152,7 +179,9 @@ export class ServerWatchStream implements WatcherOutput {
     if (this.#isClosed) return
     const key = request.key.length === 0 ? Uint8Array.of(0) : request.key
     const interval = toInterval(key, request.rangeEnd)
-    const reason = this.#findRejectionReason(request, interval)
+    const reason =
+      this.#findRejectionReason(request, interval) ??
+      this.#sink.memory?.admit(measureWatcher(interval))
     if (reason !== undefined) {
       this.reject(reason)
       return
@@ -174,8 +203,23 @@ export class ServerWatchStream implements WatcherOutput {
   cancel(id: number): void {
     const watcher = this.#watchers.get(id)
     if (watcher !== undefined) this.#drop(watcher)
-    else if (!this.#compactedIds.delete(id)) return
+    else if (this.#compactedIds.delete(id)) this.#sink.memory?.add(-ID_BYTES)
+    else return
     this.#respond({ watchId: id, canceled: true })
+  }
+
+  /** Cancels one of the newest watchers, to free memory. Returns false if there is none. */
+  cancelNewest(cancelReason: string): boolean {
+    const { size } = this.#watchers
+    if (size === 0) return false
+    for (;;) {
+      if (!this.#newestIds?.length)
+        this.#newestIds = [...this.#watchers.keys()].slice(-Math.ceil(NEWEST_SHARE * size))
+      const watcher = this.#watchers.get(this.#newestIds.pop()!)
+      if (watcher === undefined) continue
+      this.#cancelWithReason(watcher, cancelReason)
+      return true
+    }
   }
 
   /**
@@ -185,6 +229,7 @@ export class ServerWatchStream implements WatcherOutput {
   compacted(watcher: ServerWatcher, compactRevision: number): void {
     this.#drop(watcher)
     this.#compactedIds.add(watcher.id)
+    this.#sink.memory?.add(ID_BYTES)
     this.#push({ watchId: watcher.id, canceled: true, compactRevision }, 0, NO_EVENTS)
   }
 
@@ -235,6 +280,7 @@ export class ServerWatchStream implements WatcherOutput {
     if (this.#deps.isCheckingPermissions() && this.#cancelIfDenied(watcher)) return true
     if (this.#waiting.size > 0) return false
     if (this.#queueLength >= this.#responsesMax || this.#queueBytes >= queueBytesMax) return false
+    if (this.#isBlocked && this.#sink.memory?.isShort()) return false
     watcher.isIdle = false
     this.#deps.onDelivered(countEvents(events))
     // As in etcd, the header has the current revision even for past events.
@@ -268,6 +314,7 @@ export class ServerWatchStream implements WatcherOutput {
     this.#watchers.delete(watcher.id)
     this.#waiting.delete(watcher)
     this.#deps.removeWatcher(watcher)
+    this.#sink.memory?.add(-measureWatcher(watcher.interval))
   }
 
   #findRejectionReason(request: WatchCreateRequest, interval: Interval): string | undefined {
@@ -313,7 +360,9 @@ export class ServerWatchStream implements WatcherOutput {
     const only = events.length === 1 ? events[0] : undefined
     const bytes = only !== undefined && only === this.#lastQueued ? 0 : eventBytes(events)
     this.#lastQueued = only
-    this.#queue.push({ head, revision, events, bytes })
+    const heapBytes = RESPONSE_BYTES + (bytes === 0 ? 0 : events.length * EVENT_BYTES)
+    this.#queue.push({ head, revision, events, bytes, heapBytes })
+    this.#sink.memory?.add(heapBytes)
     this.#queueBytes += bytes
     this.#queueEvents += countEvents(events)
   }
@@ -331,6 +380,7 @@ export class ServerWatchStream implements WatcherOutput {
     while (!this.#isBlocked && this.#queueLength > 0) {
       const pending = this.#queue[this.#queueStart++]!
       this.#queueBytes -= pending.bytes
+      this.#sink.memory?.add(-pending.heapBytes)
       this.#queueEvents -= countEvents(pending.events)
       this.#send(pending.head, pending.revision, pending.events)
     }
@@ -391,11 +441,14 @@ export class ServerWatchStream implements WatcherOutput {
   /** Cancels a watcher if the client may not read its keys. Returns whether it did. */
   #cancelIfDenied(watcher: ServerWatcher): boolean {
     const cancelReason = this.#sink.findRejection?.(watcher.interval)
-    if (cancelReason === undefined) return false
+    if (cancelReason !== undefined) this.#cancelWithReason(watcher, cancelReason)
+    return cancelReason !== undefined
+  }
+
+  #cancelWithReason(watcher: ServerWatcher, cancelReason: string): void {
     this.#drop(watcher)
     const response = { watchId: watcher.id, canceled: true, cancelReason }
     this.#push(response, this.#deps.revision, NO_EVENTS)
-    return true
   }
 
   /** Sends the periodic progress notifications to synced watchers without recent events. */
@@ -412,4 +465,10 @@ export class ServerWatchStream implements WatcherOutput {
     }
     if (wanted) this.#armProgress()
   }
+}
+
+/** Estimates the heap of a watcher in bytes. */
+function measureWatcher(interval: Interval): number {
+  const keyBytes = interval.from.length + (interval.to?.length ?? 0)
+  return WATCHER_BYTES + keyBytes + (isPoint(interval) ? 0 : RANGE_BYTES)
 }

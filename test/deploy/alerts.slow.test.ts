@@ -88,6 +88,11 @@ const INPUTS: Record<string, Input[]> = {
     ['conclave_heap_quota_used_bytes{}', '80x20', '86x20'],
     ['conclave_heap_quota_bytes{}', '100x20', '100x20'],
   ],
+  ConclaveClientMemoryNearlyFull: [
+    ['conclave_client_memory_largest_bytes{client="user a"}', '70x20', '70x20'],
+    ['conclave_client_memory_used_bytes{}', '79x20', '81x20'],
+    ['conclave_client_memory_limit_bytes{}', '100x20', '100x20'],
+  ],
   ConclaveUserNearLimit: [['conclave_user_limit_used_ratio{user="a"}', '0.79x20', '0.81x20']],
   ConclaveFileDescriptorsLow: [
     ['process_open_fds{}', '79x20', '81x20'],

@@ -23,6 +23,13 @@ export interface CallContext {
    */
   waitForReader?(): Promise<void> | undefined
   /**
+   * Reports how many pieces of a stream's messages wait for the caller to read, when more are added
+   * and when none is left. Not on every transport.
+   */
+  watchUnsent?(listener: (count: number) => void): void
+  /** Heap in bytes that the transport needs for the call, beyond that of a gRPC call. Default 0. */
+  readonly extraHeapBytes?: number
+  /**
    * Stops the pings on the caller's connection, and sets {@link hangUp} when it ends. Returns both
    * ends of the connection, or '' if they have no address. Not on every transport.
    */

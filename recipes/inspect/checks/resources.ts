@@ -9,6 +9,8 @@ import type { Survey, SurveyedMember } from './survey.js'
 const MiB = 2 ** 20
 /** The leader compacts at 75%, so a member stays below this unless live data fills it. */
 const USED_SHARE_MAX = 0.85
+/** Share of the memory for clients from which the one that holds the most is named. */
+const CLIENTS_SHARE_MAX = 0.8
 /** The log grows in segments of 64 MiB. */
 const FREE_BYTES_MIN = { warning: 512 * MiB, error: 128 * MiB }
 /** A busy machine delays some writes. A disk is slow if it delays this many, and this share. */
@@ -16,7 +18,7 @@ const SLOW_WRITES = { count: 5, share: 0.25 }
 
 const formatMiB = (bytes: number) => `${Number((bytes / MiB).toFixed(1))} MiB`
 
-/** Checks the database quota, the heap quota and free disk space. */
+/** Checks the database quota, the heap quota, the memory for clients and free disk space. */
 export function* checkSpace({ members }: Survey): Iterable<Outcome> {
   const check = 'space'
   yield* listMissing(check, members, 'conclave_clock_seconds', 'free disk space')
@@ -32,6 +34,7 @@ export function* checkSpace({ members }: Survey): Iterable<Outcome> {
           detail: `It uses ${formatMiB(used)} of ${formatMiB(limit)}. At the limit, the cluster refuses writes.`,
           remedy: `Find what fills it with 'conclave du'. Delete keys, keep less history, or ${remedy}.`,
         }
+    yield* checkClientMemory(member)
     // A snapshot from the leader and a defragmentation each need room for a second database.
     const fileBytes = metrics?.find('etcd_mvcc_db_total_size_in_use_in_bytes') ?? 0
     for (const { labels, value: free } of metrics?.list('conclave_disk_free_bytes') ?? []) {
@@ -47,6 +50,24 @@ export function* checkSpace({ members }: Survey): Iterable<Outcome> {
           remedy: `Delete other files or enlarge the disk, until ${formatMiB(needed)} are free.`,
         }
     }
+  }
+}
+
+function* checkClientMemory({ name, metrics }: SurveyedMember): Iterable<Outcome> {
+  const used = metrics?.find('conclave_client_memory_used_bytes') ?? 0
+  const limit = metrics?.find('conclave_client_memory_limit_bytes') ?? 0
+  const [largest] = metrics?.list('conclave_client_memory_largest_bytes') ?? []
+  if (largest === undefined || used <= CLIENTS_SHARE_MAX * limit) return
+  // A refusal leaves the use just below the limit.
+  const percent = Math.round((100 * used) / limit)
+  yield {
+    check: 'space',
+    severity: percent >= 100 ? 'error' : 'warning',
+    subject: name,
+    problem: `memory for clients ${Math.min(percent, 100)}% full`,
+    detail: `The ${largest.labels['client']} holds the most: ${formatMiB(largest.value)} of ${formatMiB(limit)}. At the limit, the member refuses its new watches and streams.`,
+    remedy:
+      'Restart that program, and look for watches or clients that it never closes. If it needs them all, give the member a larger heap.',
   }
 }
 

@@ -1,6 +1,6 @@
 /** The Lock and Election services, for clients that do not implement these recipes themselves. */
 
-import type { ServiceTable } from '../../../client/host/calls/service.js'
+import type { CallContext, ServiceTable } from '../../../client/host/calls/service.js'
 import type { Clock } from '../../../client/host/clock.js'
 import type { Init } from '../../../client/wire/codec.js'
 import { etcdErrors, findEtcdErrorName } from '../../../client/wire/etcd-errors.js'
@@ -9,6 +9,7 @@ import { Election, Lock } from '../../../client/wire/methods.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import type { Member } from '../../member/member.js'
 import { createCheckedStreamRoute, createCheckedUnaryRoute } from '../checked-routes.js'
+import { runWaiter } from '../held-calls.js'
 import { CallerStore } from './caller-store.js'
 import { campaign, getLeader, proclaim, resign } from './election.js'
 import { lock, unlock } from './lock.js'
@@ -40,6 +41,8 @@ export function createConcurrencyServices(
   const createRoute = <Request, Response>(
     method: Method<Request, Response, 'unary'>,
     handle: (store: CallerStore, request: Request) => Promise<Init<Response>>,
+    /** For a method that waits: returns the bytes of a request. */
+    measure?: (request: Request) => number,
   ) => {
     // Each method has its own count, so that waiters cannot keep a holder from releasing its lock.
     let count = 0
@@ -47,7 +50,8 @@ export function createConcurrencyServices(
       if (count >= callsMax) throw etcdErrors.requestTooManyRequests.error()
       count++
       try {
-        return await handle(new CallerStore(deps, context), request)
+        const run = (caller: CallContext) => handle(new CallerStore(deps, caller), request)
+        return await (measure ? runWaiter(member, context, measure(request), run) : run(context))
       } catch (error) {
         throw toServiceError(error)
       } finally {
@@ -56,9 +60,9 @@ export function createConcurrencyServices(
     })
   }
   return [
-    createRoute(Lock.lock, lock),
+    createRoute(Lock.lock, lock, ({ name }) => name.length),
     createRoute(Lock.unlock, unlock),
-    createRoute(Election.campaign, campaign),
+    createRoute(Election.campaign, campaign, ({ name }) => name.length),
     createRoute(Election.proclaim, proclaim),
     createRoute(Election.leader, getLeader),
     createRoute(Election.resign, resign),

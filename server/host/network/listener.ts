@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import type { ServiceTable } from '../../../client/host/calls/service.js'
 import type { TlsContext } from '../../../client/host/tls/context.js'
 import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
+import type { RpcError } from '../../../client/wire/status.js'
 import type { HttpHandler } from './http.js'
 
 /** A server's certificate and the authorities that it trusts, in PEM format. */
@@ -71,6 +72,11 @@ export interface ListenOptions {
   readonly filesKept?: number
   /** Maximum number of connections. Further ones are refused. Default 10,000. */
   readonly connectionsMax?: number
+  /**
+   * Counts the memory of a new connection, which `close` can end. Returns the error for its first call if the
+   * connection is refused, and otherwise a function to call when it has closed.
+   */
+  readonly holdConnection?: (peer: string, close: () => void) => RpcError | (() => void)
   readonly limits?: ConnectionLimits
   /** Handles requests other than gRPC calls: HTTP/1, and HTTP/2 with TLS. Default: rejects them. */
   readonly http?: HttpHandler | undefined

@@ -6,6 +6,9 @@ import { hasTrustedOrigin } from '../access.js'
 
 const METADATA_PREFIX = 'grpc-metadata-'
 
+/** Heap in bytes of the objects that read and write JSON for one call. */
+const CALL_BYTES = 6_500
+
 /** Returns the context of a call. The gateway has no identity of its own. */
 export function readCaller(
   request: HttpRequest,
@@ -23,5 +26,6 @@ export function readCaller(
     if (isTrusted) token ??= /(?:^|; ?)token=([^;]+)/.exec(headers['cookie'] ?? '')?.[1]
   }
   if (token !== undefined) metadata['authorization'] = token
-  return { metadata, peer: caller.peer, commonName: isTrusted ? caller.commonName : undefined }
+  const commonName = isTrusted ? caller.commonName : undefined
+  return { metadata, peer: caller.peer, commonName, extraHeapBytes: CALL_BYTES }
 }

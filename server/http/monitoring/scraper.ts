@@ -6,6 +6,7 @@ import type { Member } from '../../member/member.js'
 import type { MetricFamily } from '../../metrics/family.js'
 import { type HttpResponse, send } from '../responses.js'
 import { collectCallMetrics } from './call-metrics.js'
+import { collectClientMemoryMetrics } from './client-memory-metrics.js'
 import { MachineMetrics } from './machine-metrics.js'
 import { PeerMetrics } from './peer-metrics.js'
 import { collectServerMetrics } from './server-metrics.js'
@@ -34,6 +35,7 @@ export class Scraper {
       ...collectServerMetrics(this.#member),
       ...collectStoreMetrics(this.#member, this.#host),
       ...collectUserMetrics(this.#member),
+      ...collectClientMemoryMetrics(this.#member),
       ...collectCallMetrics(this.#member),
       ...this.#peers.collect(),
       ...others,

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { cancelled } from '../../../client/host/calls/failure.js'
 import { RpcError } from '../../../client/wire/status.js'
 import { readUserRefusal } from '../../../client/wire/user-limits.js'
+import { holdCall } from '../../api/held-calls.js'
 import { escapeJsonLikeGo } from '../../config/go-values.js'
 import { formatEvent } from '../../v2/event-json.js'
 import { cleanPath, type V2Event } from '../../v2/layout.js'
@@ -14,6 +15,7 @@ import { watchNode } from '../../v2/watch.js'
 import { writeNode } from '../../v2/write.js'
 import { isPlainSet } from '../../v2/write-plan.js'
 import { toAction, type WriteRequest } from '../../v2/write-request.js'
+import { readCaller } from '../gateway/caller.js'
 import { JSON_HEADERS, send } from '../responses.js'
 import { parseForm } from './form.js'
 import { type KeyParameters, readKeyParameters } from './key-parameters.js'
@@ -26,6 +28,8 @@ const FORM_BYTES_MAX = 10 * 1024 * 1024
 const CHUNK_LENGTH = 64 * 1024
 /** Open watches on one member. */
 const WATCHES_MAX = 10_000
+/** Heap of an open watch in bytes. */
+const WATCH_BYTES = 10_000
 
 /** The keys API of one member. */
 export class KeysHandler {
@@ -98,6 +102,11 @@ export class KeysHandler {
     }
     if (this.#counts.watchers >= WATCHES_MAX)
       throw new V2Error('internal', `this member has ${WATCHES_MAX} watches; use another`, index)
+    const caller = readCaller(exchange.request, member.config.cors)
+    const holding = holdCall(member, caller, WATCH_BYTES + 4 * request.path.length, (reason) => {
+      if (response.headersSent) response.destroy()
+      else throw new V2Error('internal', reason, index)
+    })
     setIndexHeaders(exchange, index)
     response.writeHead(200, JSON_HEADERS)
     // Node sends the headers with the first write.
@@ -112,6 +121,7 @@ export class KeysHandler {
       response.end()
     } finally {
       this.#counts.watchers--
+      holding?.release()
     }
   }
 }

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeEach, expect, test } from '@jest/globals'
 import { nodeClock } from '../../../client/host/clock-node.js'
+import { silentLog } from '../../../client/host/log.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import {
   decodeClaims,
@@ -14,6 +15,7 @@ import { AuthBed } from '../../../test/support/state/auth-bed.js'
 import { MachineBed } from '../../../test/support/state/machine-bed.js'
 import type { JwtKeys } from '../../host/auth/jwt.js'
 import { loadJwtKeys } from '../../host/auth/jwt-jose.js'
+import { ClientMemory } from '../isolation/client-memory.js'
 import { JwtTokens, VERIFIED_TOKENS_MAX, WAITING_TOKENS_MAX } from './jwt-tokens.js'
 
 const files = new JwtFiles()
@@ -39,7 +41,16 @@ const login = () => tokens.issue('ann', auth().revision)
 function createTokens(overrides: Partial<JwtKeys> = {}): JwtTokens {
   const clock = { ...nodeClock, wall: () => wallMs }
   const readBarrier = async () => void barrierCount++
-  return new JwtTokens({ ...keys, ...overrides }, { clock, auth, readBarrier, ttlMs: 10_000 })
+  return new JwtTokens(
+    { ...keys, ...overrides },
+    {
+      clock,
+      memory: new ClientMemory({ clock: nodeClock, log: silentLog }),
+      auth,
+      readBarrier,
+      ttlMs: 10_000,
+    },
+  )
 }
 
 /** Returns the name of the user, or the text of the error. */

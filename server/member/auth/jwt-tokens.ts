@@ -10,6 +10,7 @@ import type { JwtClaims, JwtKeys } from '../../host/auth/jwt.js'
 import { checkLogin } from '../../state/auth/apply-auth.js'
 import { authErrors } from '../../state/auth/auth-errors.js'
 import { type Caller, isRevoked } from '../../state/auth/authorize.js'
+import { type CachedToken, TokenCache } from './token-cache.js'
 import type { TokenProvider, TokenProviderOptions } from './token-provider.js'
 
 /** Maximum number of verified tokens that are remembered. The oldest is dropped first. */
@@ -21,6 +22,9 @@ export const WAITING_TOKENS_MAX = 1_000
 /** Maximum number of characters in a token. */
 const TOKEN_LENGTH_MAX = 8_192
 
+/** Heap of a verified token in bytes, without its text. */
+const TOKEN_BYTES = 300
+
 interface VerifiedToken {
   readonly caller: Caller
   /** Milliseconds since 1970. */
@@ -31,13 +35,14 @@ interface VerifiedToken {
 export class JwtTokens implements TokenProvider {
   readonly #keys: JwtKeys
   readonly #options: TokenProviderOptions
-  readonly #verified = new Map<string, VerifiedToken>()
+  readonly #verified: TokenCache<VerifiedToken & CachedToken>
   readonly #verifying = new Map<string, Promise<Caller>>()
   #signingCount = 0
 
   constructor(keys: JwtKeys, options: TokenProviderOptions) {
     this.#keys = keys
     this.#options = options
+    this.#verified = new TokenCache(options.memory, VERIFIED_TOKENS_MAX)
   }
 
   async issue(name: string, revision: number): Promise<string> {
@@ -71,9 +76,8 @@ export class JwtTokens implements TokenProvider {
     if (verified === undefined) throw etcdErrors.invalidAuthToken.error()
     // The member that issued the token may know users and roles that this one does not know yet.
     if (verified.caller.revision > auth().revision) await readBarrier()
-    if (this.#verified.size >= VERIFIED_TOKENS_MAX)
-      this.#verified.delete(this.#verified.keys().next().value!)
-    this.#verified.set(token, verified)
+    const { username } = verified.caller
+    this.#verified.add(token, { username, heapBytes: TOKEN_BYTES + token.length, ...verified })
     return this.#check(verified)
   }
 

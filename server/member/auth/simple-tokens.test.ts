@@ -2,9 +2,12 @@
 
 import { expect, test } from '@jest/globals'
 import type { Clock } from '../../../client/host/clock.js'
+import { nodeClock } from '../../../client/host/clock-node.js'
+import { silentLog } from '../../../client/host/log.js'
 import { nodeRandom } from '../../../client/host/random-node.js'
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { AuthStore } from '../../state/auth/auth-store.js'
+import { ClientMemory } from '../isolation/client-memory.js'
 import { SimpleTokens } from './simple-tokens.js'
 
 const NEW_PASSWORD = { revision: 6, findUser: () => ({ revision: 6 }) }
@@ -14,6 +17,7 @@ function logIn(changes = {}) {
   const auth = { isEnabled: true, revision: 5, findUser: () => ({ revision: 2 }) }
   const tokens = new SimpleTokens({
     clock: { now: () => 0 } as Clock,
+    memory: new ClientMemory({ clock: nodeClock, log: silentLog }),
     random: nodeRandom,
     ttlMs: 1_000,
     auth: () => auth as unknown as AuthStore,

@@ -15,6 +15,7 @@ import { SIMPLE_TOKENS_MAX } from '../../config/limits.js'
 import type { AppliedLogin } from '../../state/applied.js'
 import { checkLogin, formatToken } from '../../state/auth/apply-auth.js'
 import type { Caller } from '../../state/auth/authorize.js'
+import { type CachedToken, TokenCache } from './token-cache.js'
 import type { TokenProvider, TokenProviderOptions } from './token-provider.js'
 
 /** Options for {@link SimpleTokens}. Each use of a token restarts its `ttlMs`. */
@@ -28,7 +29,10 @@ export interface SimpleTokensOptions extends TokenProviderOptions {
 /** Length of the random part of a token, as in etcd. */
 const TOKEN_LETTERS = 16
 
-interface Token {
+/** Heap of a token in bytes, without the name of its user. */
+const TOKEN_BYTES = 450
+
+interface Token extends CachedToken {
   readonly login: AppliedLogin
   expiresAtMs: number
 }
@@ -37,11 +41,12 @@ interface Token {
 export class SimpleTokens implements TokenProvider {
   readonly #options: SimpleTokensOptions
   /** By digest until their first use, then by text. The tokens that expire first come first. */
-  readonly #tokens = new Map<string, Token>()
+  readonly #tokens: TokenCache<Token>
   readonly #snapshotListeners = new Set<() => void>()
 
   constructor(options: SimpleTokensOptions) {
     this.#options = options
+    this.#tokens = new TokenCache(options.memory, SIMPLE_TOKENS_MAX)
   }
 
   async issue(name: string, revision: number): Promise<string> {
@@ -76,9 +81,9 @@ export class SimpleTokens implements TokenProvider {
   /** Adds the token of a login. If there are too many tokens, drops the least recently used one. */
   onLogin(login: AppliedLogin): void {
     this.#dropExpired()
-    if (this.#tokens.size >= SIMPLE_TOKENS_MAX)
-      this.#tokens.delete(this.#tokens.keys().next().value!)
-    this.#tokens.set(login.token, {
+    this.#tokens.add(login.token, {
+      username: login.username,
+      heapBytes: TOKEN_BYTES + login.username.length,
       login,
       expiresAtMs: this.#options.clock.now() + this.#options.ttlMs,
     })
@@ -126,19 +131,18 @@ export class SimpleTokens implements TokenProvider {
   /** Returns the login that a token belongs to, and renews the token. */
   #renew(text: string): AppliedLogin | undefined {
     this.#dropExpired()
-    const key = this.#tokens.has(text) ? text : toDigest(text)
+    const key = this.#tokens.get(text) ? text : toDigest(text)
     const token = this.#tokens.get(key)
     // The digest, which can be read from the log, is not a valid token.
     if (token === undefined || token.login.token === text) return undefined
     token.expiresAtMs = this.#options.clock.now() + this.#options.ttlMs
-    this.#tokens.delete(key)
-    this.#tokens.set(text, token)
+    this.#tokens.renew(key, text, token)
     return token.login
   }
 
   #dropExpired(): void {
     const now = this.#options.clock.now()
-    for (const [text, { expiresAtMs }] of this.#tokens) {
+    for (const [text, { expiresAtMs }] of this.#tokens.entries()) {
       if (expiresAtMs > now) break
       this.#tokens.delete(text)
     }

@@ -5,6 +5,7 @@ import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { AppliedLogin } from '../../state/applied.js'
 import type { AuthStore } from '../../state/auth/auth-store.js'
 import type { Caller } from '../../state/auth/authorize.js'
+import type { ClientMemory } from '../isolation/client-memory.js'
 
 /** Issues tokens, and finds their users. */
 export interface TokenProvider {
@@ -31,6 +32,7 @@ export interface TokenProvider {
 /** Options that all token providers need. */
 export interface TokenProviderOptions {
   readonly clock: Clock
+  readonly memory: ClientMemory
   readonly auth: () => AuthStore
   readonly readBarrier: () => Promise<void>
   /** Time in milliseconds after which a token expires. */

@@ -60,6 +60,8 @@ export abstract class Call implements CallContext {
   outcome: { readonly error: RpcError | undefined } | undefined
   deadline: NodeJS.Timeout | undefined
   hangUp: CallContext['hangUp']
+  /** See {@link CallContext.watchUnsent}. */
+  onUnsent: ((count: number) => void) | undefined
   #abortController: AbortController | undefined
   #isAborted = false
 
@@ -86,6 +88,10 @@ export abstract class Call implements CallContext {
 
   watchHangUp(): string {
     return this.connection.watchHangUp()
+  }
+
+  watchUnsent(listener: (count: number) => void): void {
+    this.onUnsent = listener
   }
 
   get signal(): AbortSignal {

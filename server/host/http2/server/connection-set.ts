@@ -42,8 +42,8 @@ const REFUSAL_TEXT = 'too many connections: the server has reached its limit'
 
 interface Client {
   readonly acceptedMs: number
-  /** Whether the first request is answered with an error. */
-  readonly isRefused: boolean
+  /** The error for the first request, if the client is refused. */
+  readonly refusal: RpcError | undefined
   readonly openingTimeout: NodeJS.Timeout
   /** Undefined until the client has shown its protocol. */
   connection?: ServedConnection
@@ -55,6 +55,7 @@ export class ConnectionSet {
   #isServing = false
   #diagnosisEndMs = Number.NEGATIVE_INFINITY
   readonly #limiter: ConnectionLimiter
+  readonly #hold: ListenOptions['holdConnection']
   readonly #http: HttpHandler | undefined
   readonly #http1: Http1Server
   readonly #tls: TlsAcceptor | undefined
@@ -78,6 +79,7 @@ export class ConnectionSet {
       abuseWarning: new RepeatedWarning(log, 'closed a connection that exceeded a limit of HTTP/2'),
     }
     this.#limiter = new ConnectionLimiter(filesKept, log, connectionsMax)
+    this.#hold = options.holdConnection
     this.#http = options.http
     this.#http1 = new Http1Server(options.http ?? rejectHttpRequest)
     this.#allowsPlainText = !isSecure || options.allowsPlainText === true
@@ -124,9 +126,13 @@ export class ConnectionSet {
       socket.destroy()
       return
     }
+    const held =
+      admission === 'refuse'
+        ? new RpcError(Status.UNAVAILABLE, REFUSAL_TEXT)
+        : this.#hold?.(formatRemoteAddress(socket), () => socket.destroy())
     const client: Client = {
       acceptedMs: performance.now(),
-      isRefused: admission === 'refuse',
+      refusal: held instanceof RpcError ? held : undefined,
       openingTimeout: setTimeout(() => {
         socket.destroy(new Error(`not finished within ${OPENING_TIMEOUT_MS / 1000} s`))
       }, OPENING_TIMEOUT_MS),
@@ -135,9 +141,10 @@ export class ConnectionSet {
     socket.once('close', () => {
       clearTimeout(client.openingTimeout)
       this.#clients.delete(socket)
+      if (typeof held === 'function') held()
     })
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS)
-    if (client.isRefused) destroyAfter(socket, REFUSAL_TIMEOUT_MS)
+    if (client.refusal) destroyAfter(socket, REFUSAL_TIMEOUT_MS)
     detectProtocol(socket, (protocol) => {
       if (protocol === 'tls' && this.#tls !== undefined) this.#tls.accept(socket)
       else if (protocol !== 'tls' && this.#allowsPlainText) this.#serve(socket, client, protocol)
@@ -175,15 +182,14 @@ export class ConnectionSet {
   }
 
   #serve(socket: Socket, client: Client, protocol: Protocol, commonName?: string): void {
-    const { isRefused } = client
+    const { refusal } = client
     const isSecure = 'encrypted' in socket
     clearTimeout(client.openingTimeout)
     if (protocol === 'http2') {
-      const refusal = isRefused ? new RpcError(Status.UNAVAILABLE, REFUSAL_TEXT) : undefined
       // As in etcd, HTTP/2 without TLS is only for gRPC.
       const http = isSecure ? this.#http : undefined
       client.connection = new Connection(socket, { ...this.#options, refusal, commonName, http })
-    } else if (isRefused) respondHttp1(socket, '503 Service Unavailable', REFUSAL_TEXT)
+    } else if (refusal) respondHttp1(socket, '503 Service Unavailable', refusal.details)
     else {
       client.connection = this.#http1
       const peer = formatRemoteAddress(socket)
@@ -227,7 +233,7 @@ function respondHttp1(socket: Socket, status: string, text: string): void {
   const headers = [
     `HTTP/1.1 ${status}`,
     'Content-Type: text/plain; charset=utf-8',
-    `Content-Length: ${text.length + 1}`,
+    `Content-Length: ${Buffer.byteLength(text) + 1}`,
     'Connection: close',
   ]
   socket.end(`${headers.join('\r\n')}\r\n\r\n${text}\n`)

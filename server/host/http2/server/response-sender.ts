@@ -52,6 +52,7 @@ export class ResponseSender extends DataSender<Call> {
       this.#writer.writeHeaders(call.id)
     }
     this.sendMessage(call, pieces, onWritten)
+    if (call.unsent?.length) call.onUnsent?.(call.unsent.length)
   }
 
   /** Starts the response to a request that is not a gRPC call. */
@@ -85,6 +86,7 @@ export class ResponseSender extends DataSender<Call> {
   }
 
   protected override onDataSent(call: Call): void {
+    call.onUnsent?.(0)
     if (call.outcome !== undefined) this.#writeOutcome(call)
   }
 
