@@ -10,11 +10,10 @@ import type { KnownInstances } from '../known-instances.js'
 
 /**
  * - `answer`: the instance has responded.
- * - `unclear`: a response that a proxy without an upstream may send too, such as 404.
- * - `redirect`: an answer if a registered instance redirects too. Otherwise it may lead to an error page.
+ * - `unclear`: a response that a proxy without an upstream may send too, such as 404 or a redirect.
  * - `none`: the caller has given up the request.
  */
-export type Outcome = 'answer' | 'unclear' | 'redirect' | 'failure' | 'none'
+export type Outcome = 'answer' | 'unclear' | 'failure' | 'none'
 
 /** Receives the conclusions of a {@link CallEvidence}. */
 export interface EvidenceListener {
@@ -30,8 +29,8 @@ const UNCLEAR_MAX = 10
 /** Returns what the status of an HTTP response says about the instance. */
 export function classifyStatus(status: number): Outcome {
   if (status >= 502 && status <= 504) return 'failure'
-  if (status > 300 && status < 400 && status !== 304) return 'redirect'
-  return status === 404 || status >= 500 ? 'unclear' : 'answer'
+  const isRedirect = status > 300 && status < 400 && status !== 304
+  return isRedirect || status === 404 || status >= 500 ? 'unclear' : 'answer'
 }
 
 /** The evidence of one view. It is kept by object, so it ends when an instance registers again. */
@@ -45,8 +44,6 @@ export class CallEvidence {
   readonly #trials = new Set<Instance>()
   readonly #failed = new WeakSet<Instance>()
   readonly #haveAnswered = new WeakSet<Instance>()
-  /** The registered instance that has last responded with a redirect. */
-  #redirecting: Instance | undefined
 
   /** @param hasTrials false if the caller may never report an outcome. */
   constructor(known: KnownInstances, hasTrials: boolean, listener: EvidenceListener) {
@@ -92,19 +89,12 @@ export class CallEvidence {
       if (isTrial) this.#trials.delete(instance)
       const now = this.#known.find(instance.id)
       if (now?.instance !== instance || outcome === 'none') return
-      if (now.listing === 'registered' && outcome === 'redirect') this.#redirecting = instance
       if (now.listing === 'registered')
         this.#failed[outcome === 'failure' ? 'add' : 'delete'](instance)
       else if (outcome === 'failure') this.#fail(instance)
       // The response to an earlier request may have been the instance's last.
-      else if (!wasRegistered) this.#recordResponse(instance, this.#isAnswer(outcome), hadFailed)
+      else if (!wasRegistered) this.#recordResponse(instance, outcome === 'answer', hadFailed)
     }
-  }
-
-  #isAnswer(outcome: Outcome): boolean {
-    const other = this.#redirecting
-    if (outcome !== 'redirect' || other === undefined) return outcome === 'answer'
-    return this.#known.findStored(other.id) === other
   }
 
   #recordResponse(instance: Instance, isAnswer: boolean, hadFailed: boolean): void {

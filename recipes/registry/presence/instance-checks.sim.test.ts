@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { RecipeSimulation } from '../../../test/support/simulated-cluster/recipe-simulation.js'
 import { type NewInstance, Registry, type Service, type ServiceOptions } from '../../index.js'
+import { classifyStatus } from './call-evidence.js'
 
 let sim: RecipeSimulation
 /** The ids of the instances that a probe has connected to. */
@@ -144,18 +145,18 @@ test.each(['before', 'after'])(
 )
 
 test.each([
-  ['unclear', 'unclear', 'b'],
-  ['unclear', 'redirect', 'b'],
-  ['redirect', 'answer', 'b'],
-  ['redirect', 'redirect', 'a,b'],
-] as const)(
-  'the outcome %s of a trial, after %s from a registered instance, leaves %s',
-  async (outcome, usual, left) => {
+  [404, 'b'],
+  [302, 'b'],
+  [500, 'b'],
+  [304, 'a,b'],
+  [401, 'a,b'],
+])(
+  'a trial with the status %d, which a registered instance sends too, leaves %s',
+  async (status, left) => {
     const [a] = [await register('a'), await register('b')]
     const { service } = await open(true)
     await loseLeases(a)
-    service.pick({ exclude: ['a'] }).report(usual)
-    service.pick({ exclude: ['b'] }).report(outcome)
+    for (const id of ['a', 'b']) service.pick({ exclude: [id] }).report(classifyStatus(status))
     expect(list(service)).toBe(left)
   },
 )
