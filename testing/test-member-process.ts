@@ -74,7 +74,8 @@ export class TestMemberProcess {
     }
     const { signal } = this.#connected
     this.#member = (await assembleMember(host, this.#config, { signal })).member
-    await this.#member.recovered
+    // Other members may start only when this call has resolved.
+    if (this.#member.machine.confState.voters.length === 1) await this.#member.recovered
   }
 
   /** Ends the process, as SIGKILL does. */

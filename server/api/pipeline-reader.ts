@@ -8,6 +8,7 @@ import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import { PipelineAnswer, type PipelineCall } from '../../client/wire/generated/pipeline.js'
 import type { RangeRequest, TxnRequest } from '../../client/wire/generated/rpc.js'
 import { RpcError } from '../../client/wire/status.js'
+import { DatabaseDamaged } from '../host/database/database-damaged.js'
 import type { Member } from '../member/member.js'
 import type { RangePart } from '../member/pipeline/pipeline-call-queue.js'
 import type { SlicedAnswer } from '../member/pipeline/server-pipeline-stream.js'
@@ -56,7 +57,8 @@ export class PipelineReader {
       const { range, txn } = call
       return range === undefined ? this.#readTxn(txn!, revision) : this.#readRange(range, revision)
     } catch (error) {
-      return this.#refuse(revision, error)
+      const answer = this.#refuse(revision, error)
+      return this.#waitIfStopping(error)?.then(() => ({ answer })) ?? answer
     }
   }
 
@@ -119,8 +121,16 @@ export class PipelineReader {
   ): Promise<SlicedAnswer> {
     const view = this.#member.machine.store.view(viewRevision, () => this.#context.signal)
     return read(view)
-      .catch((error: unknown) => ({ answer: this.#refuse(revision, error) }))
+      .catch(async (error: unknown) => {
+        await this.#waitIfStopping(error)
+        return { answer: this.#refuse(revision, error) }
+      })
       .finally(() => view.close())
+  }
+
+  /** After damage, the member stops and ends the stream, so that the client asks another member. */
+  #waitIfStopping(error: unknown): Promise<void> | undefined {
+    return error instanceof DatabaseDamaged ? this.#member.nextTurn() : undefined
   }
 
   #refuse(revision: number, error: unknown): Uint8Array {

@@ -3,7 +3,15 @@
  * Whatever the member returns or sends must be what it stored, and if it ends, it must say why.
  */
 
-import { closeSync, cpSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  cpSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
@@ -197,3 +205,27 @@ test.each(listSeeds(6, 40))(
     await member.waitForLog(`${file} is damaged`)
   },
 )
+
+test('a client gets the right value from another member', async () => {
+  const three = await ProcessCluster.start(3)
+  cleanups.push(() => three.stop())
+  const leader = await three.leader()
+  const client = connectTo(leader)
+  cleanups.push(() => client.close())
+  // The value is too large for the member's cache.
+  await client.kv.put('limit', '<1000>'.padEnd(1_000_000))
+  await client.maintenance.hash(leader.endpoint)
+  const path = join(leader.dataDir, 'member', 'db')
+  writeFileSync(path, readFileSync(path, 'latin1').replace('<1000>', '<9000>'), {
+    encoding: 'latin1',
+    flag: 'r+',
+  })
+  await waitFor('a read at the damaged member', async () => {
+    // Each client starts with a random endpoint.
+    const reader = connectPatiently({ endpoints: three.endpoints })
+    const read = await reader.kv.get('limit').finally(() => reader.close())
+    expect(read!.text().trim()).toBe('<1000>')
+    return !leader.isUp
+  })
+  await leader.waitForLog(`${path} is damaged`)
+})

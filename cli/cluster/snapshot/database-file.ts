@@ -30,7 +30,7 @@ export async function convertDatabaseFile(path: string, target: string): Promise
   const unusable = (reason: string) =>
     new CliError(
       ExitCode.ERROR,
-      `${path} is not a usable database of a conclave member: ${reason}. Use a complete copy of member/db from a stopped member.`,
+      `${path} is not a usable database of a conclave member: ${reason}. Use a complete copy of member/db from a stopped member, or a backup.`,
     )
   try {
     await copyFile(path, copy, constants.COPYFILE_FICLONE)
@@ -43,7 +43,7 @@ export async function convertDatabaseFile(path: string, target: string): Promise
       await database.close()
     }
   } catch (error) {
-    throw error instanceof DatabaseDamaged ? unusable(error.detail) : error
+    throw error instanceof DatabaseDamaged ? unusable(`it is damaged: ${error.detail}`) : error
   } finally {
     await databases.remove(copy)
   }
