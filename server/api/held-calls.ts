@@ -22,6 +22,9 @@ const OTHER_STREAM_BYTES = 5_900
 /** Heap in bytes of a call that waits for a lock or an election, with the watch that it needs. */
 const WAITER_BYTES = 12_800
 
+/** Heap in bytes of a header of a call, without its text. */
+const HEADER_BYTES = 60
+
 /** Heap in bytes of each piece of a message that waits for the client to read. */
 const UNSENT_PIECE_BYTES = 270
 
@@ -71,7 +74,7 @@ export function holdCall(
     end(reason)
   }
   const holding = clientMemory.hold({ user, peer: context.peer }, evict)
-  const reason = holding.admit(bytes + (context.extraHeapBytes ?? 0))
+  const reason = holding.admit(bytes + (context.extraHeapBytes ?? 0) + measureMetadata(context))
   if (reason === undefined) return holding
   evict(reason)
   return undefined
@@ -128,6 +131,13 @@ export async function runWaiter<T>(
     signal.removeEventListener('abort', abort)
     holding.release()
   }
+}
+
+function measureMetadata({ metadata }: Pick<CallContext, 'metadata'>): number {
+  let bytes = 0
+  for (const [name, value] of Object.entries(metadata))
+    bytes += HEADER_BYTES + name.length + (value?.length ?? 0)
+  return bytes
 }
 
 function createStreamRefusal(path: string, reason: string): RpcError {

@@ -41,6 +41,9 @@ export type HistorySource = Pick<
   'revision' | 'compactRevision' | 'history' | 'skipUnchanged'
 >
 
+/** Upper bound on the watchers in one slice, each of which needs heap for its batch. */
+const PARTICIPANTS_MAX = 8_192
+
 /** Options for {@link WatcherCatchUp}. */
 export interface WatcherCatchUpOptions {
   readonly clock: Clock
@@ -122,8 +125,10 @@ export class WatcherCatchUp {
     const from = first.next
     const { changes, next } = store.history(from, this.#options.limits.sliceEventsMax)
     const slice: Slice = { participants: new Set(), batches: new Map() }
-    for (const watcher of this.#behindWatchers)
+    for (const watcher of this.#behindWatchers) {
       if (watcher.next >= from && watcher.next < next) slice.participants.add(watcher)
+      if (slice.participants.size === PARTICIPANTS_MAX) break
+    }
     const end = this.#distribute(changes, next, slice)
     for (const watcher of slice.participants) {
       // If the slice ended early, it might not contain the next revision of this participant.

@@ -12,8 +12,6 @@ import { runInProcess } from '../support/tools/own-command.js'
 const HEAP_MIB = 32
 const TIMEOUT_MS = 300_000
 
-const fullTest = IS_FULL ? test : test.skip
-
 let cluster: ProcessCluster
 let endpoint: string
 let neighbour: Client
@@ -72,55 +70,80 @@ test(
 )
 
 test(
-  'leaked lifelines are refused',
+  'leaked lifelines with a long header are refused',
   async () => {
     const open = () =>
-      new Promise((message, close) => channel.stream(Lifeline.hold).receive({ message, close }))
+      new Promise((message, close) =>
+        channel
+          .stream(Lifeline.hold, { metadata: { baggage: 'a'.repeat(4_000) } })
+          .receive({ message, close }),
+      )
     expect(String(await leak(open))).toContain('too many requests')
     await expectNeighbourToWork()
   },
   TIMEOUT_MS,
 )
 
-fullTest(
-  'a stream whose responses are never read is ended',
-  async () => {
-    const stream = channel.stream(Lease.leaseKeepAlive)
-    stream.pause()
-    stream.receive({ message() {}, close() {} })
-    const countRefusals = async () => {
-      const probe = neighbour.maintenance.probe(endpoint, {})
-      return (await probe.readMetrics(['conclave_client_memory_refusals_total']))[0]?.value
-    }
-    while (!(await countRefusals())) for (let i = 0; i < 2_000; i++) stream.send({ ID: 1n })
-    await expectNeighbourToWork()
-  },
-  TIMEOUT_MS,
-)
+if (IS_FULL)
+  test(
+    'a stream whose responses are never read is ended',
+    async () => {
+      const stream = channel.stream(Lease.leaseKeepAlive)
+      stream.pause()
+      stream.receive({ message() {}, close() {} })
+      const countRefusals = async () => {
+        const probe = neighbour.maintenance.probe(endpoint, {})
+        return (await probe.readMetrics(['conclave_client_memory_refusals_total']))[0]?.value
+      }
+      while (!(await countRefusals())) for (let i = 0; i < 2_000; i++) stream.send({ ID: 1n })
+      await expectNeighbourToWork()
+    },
+    TIMEOUT_MS,
+  )
 
-fullTest(
-  'leaked clients are refused',
-  async () => {
-    const error = await leak(() => createClient().watch('other').created, 50)
-    expect(error).toMatchObject({ code: 'no-space' })
-    await neighbour.kv.put('k', 'v')
-  },
-  TIMEOUT_MS,
-)
+if (IS_FULL)
+  test(
+    'leaked clients are refused',
+    async () => {
+      const error = await leak(() => createClient().watch('other').created, 50)
+      expect(error).toMatchObject({ code: 'no-space' })
+      await neighbour.kv.put('k', 'v')
+    },
+    TIMEOUT_MS,
+  )
 
-fullTest.each(['/v3/watch', '/v2/keys/k?wait=true'])(
-  'leaked requests to %s are refused',
-  async (path) => {
-    const responses: Response[] = []
-    const open = async () => {
-      const body = path.startsWith('/v3') ? '{"create_request":{"key":"eA=="}}' : null
-      const url = `http://${endpoint.replace('http://', '')}${path}`
-      const response = await fetch(url, { method: body ? 'POST' : 'GET', body })
-      if (!response.ok) throw new Error(await response.text())
-      responses.push(response)
-    }
-    expect(String(await leak(open, 50))).toContain('holds the most')
-    await neighbour.kv.put('k', 'v')
-  },
-  TIMEOUT_MS,
-)
+if (IS_FULL)
+  test.each(['/v3/watch', '/v2/keys/k?wait=true'])(
+    'leaked requests to %s are refused',
+    async (path) => {
+      const responses: Response[] = []
+      const open = async () => {
+        const body = path.startsWith('/v3') ? '{"create_request":{"key":"eA=="}}' : null
+        const url = `http://${endpoint.replace('http://', '')}${path}`
+        const response = await fetch(url, { method: body ? 'POST' : 'GET', body })
+        if (!response.ok) throw new Error(await response.text())
+        responses.push(response)
+      }
+      expect(String(await leak(open, 50))).toContain('holds the most')
+      await neighbour.kv.put('k', 'v')
+    },
+    TIMEOUT_MS,
+  )
+
+if (IS_FULL)
+  test(
+    'a change reaches all watches of a key, although they nearly fill the heap',
+    async () => {
+      const watchers = Array.from({ length: 22 }, createClient).flatMap((client) =>
+        Array.from({ length: 1_500 }, () => client.watch('k')),
+      )
+      await Promise.all(watchers.map(({ created }) => created))
+      await Promise.all([1, 2, 3, 4].map((n) => neighbour.kv.put('k', `${n}`.repeat(100))))
+      for (const watcher of watchers) {
+        let count = 0
+        for await (const _ of watcher) if (++count === 4) break
+      }
+      await expectNeighbourToWork()
+    },
+    TIMEOUT_MS,
+  )

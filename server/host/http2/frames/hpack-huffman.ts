@@ -21,6 +21,8 @@ export const CODE_LENGTHS = [
 ]
 const END_OF_STRING = 256
 const PADDING_BITS_MAX = 7
+/** Length of the shortest code. */
+const CODE_BITS_MIN = 5
 
 /**
  * The code as a binary tree. Each node has two cells, one for bit 0 and one for bit 1. A cell
@@ -54,7 +56,9 @@ function buildTree(): Int16Array {
  * Decodes the bytes from `from` to `to`. Returns undefined if they are not a valid Huffman code.
  */
 export function decodeHuffman(bytes: Uint8Array, from: number, to: number): string | undefined {
-  let text = ''
+  // A string that grew by single characters would keep an object for each of them.
+  const text = Buffer.allocUnsafe(Math.ceil((8 * (to - from)) / CODE_BITS_MIN))
+  let length = 0
   let node = 0
   let bitsSinceSymbol = 0
   let isPadding = true
@@ -70,11 +74,13 @@ export function decodeHuffman(bytes: Uint8Array, from: number, to: number): stri
         continue
       }
       if (~next === END_OF_STRING) return undefined
-      text += String.fromCharCode(~next)
+      text[length++] = ~next
       node = 0
       bitsSinceSymbol = 0
       isPadding = true
     }
   }
-  return bitsSinceSymbol <= PADDING_BITS_MAX && isPadding ? text : undefined
+  return bitsSinceSymbol <= PADDING_BITS_MAX && isPadding
+    ? text.toString('latin1', 0, length)
+    : undefined
 }
