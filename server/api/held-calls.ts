@@ -135,8 +135,7 @@ export async function runWaiter<T>(
 
 function measureMetadata({ metadata }: Pick<CallContext, 'metadata'>): number {
   let bytes = 0
-  for (const [name, value] of Object.entries(metadata))
-    bytes += HEADER_BYTES + name.length + (value?.length ?? 0)
+  for (const name in metadata) bytes += HEADER_BYTES + name.length + metadata[name]!.length
   return bytes
 }
 
