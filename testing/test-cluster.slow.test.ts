@@ -80,6 +80,17 @@ describe('a killed member', () => {
     expect(await text(client, 'k')).toBe('kept')
   })
 
+  test('accepts calls when restart() resolves, also without a majority', async () => {
+    const cluster = await start()
+    const client = clientOf(cluster)
+    await client.kv.put('a', '1')
+    for (const member of cluster.members) await member.kill()
+    for (const member of cluster.members) {
+      await member.restart()
+      await expect(client.maintenance.status(member.endpoint)).resolves.toBeDefined()
+    }
+  })
+
   test('makes restart() reject if it is killed while it is starting', async () => {
     const cluster = await start()
     const [member] = cluster.members

@@ -73,9 +73,10 @@ export class TestMemberProcess {
       },
     }
     const { signal } = this.#connected
-    this.#member = (await assembleMember(host, this.#config, { signal })).member
-    // Other members may start only when this call has resolved.
-    if (this.#member.machine.confState.voters.length === 1) await this.#member.recovered
+    // Members in one process connect at once, and a test starts them one after the other.
+    const options = { signal, recoveryConnectMs: 50 }
+    this.#member = (await assembleMember(host, this.#config, options)).member
+    await this.#member.recovered
   }
 
   /** Ends the process, as SIGKILL does. */

@@ -59,6 +59,7 @@ export interface MemberDependencies {
   readonly config: MemberConfig
   readonly booted: BootResult
   readonly tuning: Tuning
+  readonly recoveryConnectMs: number
   readonly tokenSettings: TokenSettings
   readonly auditFile: AuditFile | undefined
   readonly revisionMapFile: RevisionMapFile | undefined
@@ -384,6 +385,7 @@ export class MemberComponents {
       clock,
       log,
       electionTimeoutMs: config.electionTimeoutMs,
+      connectMs: deps.recoveryConnectMs,
       booted,
       raft: this.raft,
       peers: this.peers,

@@ -15,9 +15,6 @@ import type { MemberObserver } from './observer.js'
 import type { RaftDriver } from './raft-driver.js'
 import type { SnapshotTransfers } from './snapshot-transfers.js'
 
-/** Time in milliseconds that a member gets to connect to a majority. */
-const CONNECT_MS = 2_000
-
 /** Longest wait without progress while a majority is connected, in election timeouts. */
 const ELECTION_TIMEOUTS_MAX = 10
 
@@ -26,6 +23,8 @@ export interface LogRecoveryOptions {
   readonly clock: Clock
   readonly log: Log
   readonly electionTimeoutMs: number
+  /** Time in milliseconds that the member gets to connect to a majority. */
+  readonly connectMs: number
   readonly booted: BootResult
   readonly raft: RaftDriver
   readonly peers: Peers
@@ -83,7 +82,7 @@ export class LogRecovery {
     if (isOnlyVoter || machine.appliedIndex < commit || snapshots.isReceiving)
       this.#progressMs = nowMs
     const waitMs = this.#reachesMajority() ? ELECTION_TIMEOUTS_MAX * electionTimeoutMs : 0
-    if (nowMs - this.#progressMs < Math.max(CONNECT_MS, waitMs)) return
+    if (nowMs - this.#progressMs < Math.max(this.#options.connectMs, waitMs)) return
     log.warn('no majority has confirmed the end of the log, so serializable reads may lack it', {
       appliedIndex: machine.appliedIndex,
       lastIndex: this.#lastIndex,

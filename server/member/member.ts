@@ -50,6 +50,8 @@ import type { RevisionSampler } from './times/revision-sampler.js'
 export interface MemberHooks {
   /** Overrides internal limits, so that rare branches run often. */
   readonly tuning?: Partial<Tuning>
+  /** Time in milliseconds that a restarted member waits for a majority. Default 2,000. */
+  readonly recoveryConnectMs?: number
   readonly observer?: MemberObserver
   /** Whether the times of revisions are kept on disk. Default true. */
   readonly savesRevisionTimes?: boolean
@@ -120,6 +122,7 @@ export class Member {
       config,
       booted,
       tuning,
+      recoveryConnectMs: hooks.recoveryConnectMs ?? 2_000,
       tokenSettings,
       auditFile,
       revisionMapFile,
