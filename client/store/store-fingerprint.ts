@@ -42,6 +42,8 @@ interface SeenKeyValue {
 
 /** Only this many bytes of a value are compared. */
 const VALUE_BYTES_MAX = 256
+/** Upper bound on the key-value pairs that one check reads. */
+const CHECKED_MAX = 4
 /** Pause before a failed read is retried, in milliseconds. */
 const RETRY_MS = 500
 
@@ -56,7 +58,8 @@ const DEFAULT_KEY = Uint8Array.of(0)
 export class StoreFingerprint {
   readonly #deps: FingerprintDependencies
   #seen: SeenKeyValue | undefined
-  #isFrozen = false
+  /** What the client had seen at each break since the last check, oldest first. */
+  #seenAtBreaks: SeenKeyValue[] = []
   /** Key that the client has permission to read. */
   #readableKey: Uint8Array = DEFAULT_KEY
 
@@ -65,18 +68,21 @@ export class StoreFingerprint {
   }
 
   /**
-   * Keeps the current key-value pair until {@link unfreeze} is called. Used after a stream has
-   * broken, when responses may come from another store.
+   * Keeps the current key-value pair for the checks until {@link unfreeze} is called. Used after a
+   * stream has broken, when responses may come from another store. The store may also be replaced
+   * at a later break, so each break adds a pair.
    */
   freeze(): void {
-    this.#isFrozen = true
+    const kept = this.#seenAtBreaks
+    if (this.#seen === undefined || kept.at(-1) === this.#seen) return
+    if (kept.push(this.#seen) > CHECKED_MAX) kept.splice(1, 1)
   }
 
   /**
-   * Accepts newer key-value pairs again. Called when it is known whether the store was replaced.
+   * Drops the kept key-value pairs. Called when it is known whether the store was replaced.
    */
   unfreeze(): void {
-    this.#isFrozen = false
+    this.#seenAtBreaks = []
   }
 
   /** Sets a key that the client has permission to read. */
@@ -114,7 +120,7 @@ export class StoreFingerprint {
    * program may modify them.
    */
   remember({ key, value, modRevision }: Pick<KeyValue, 'key' | 'value' | 'modRevision'>): void {
-    if (this.#isFrozen || modRevision <= (this.#seen?.modRevision ?? 0)) return
+    if (modRevision <= (this.#seen?.modRevision ?? 0)) return
     this.#seen = {
       key: Buffer.from(key),
       modRevision,
@@ -137,17 +143,24 @@ export class StoreFingerprint {
   /** Forgets the key-value pair after a reset. */
   forget(): void {
     this.#seen = undefined
-    this.#isFrozen = false
+    this.unfreeze()
   }
 
   /**
-   * Reads the key-value pair again at its revision. Returns undefined if the server sends no
+   * Reads the key-value pairs again at their revisions. Returns undefined if the server sends no
    * header.
    *
    * @throws {ConclaveError} `closed`, `permission-denied`.
    */
   async check(): Promise<FingerprintResult | undefined> {
-    let seen = this.#seen
+    const [first = this.#seen, ...others] = this.#seenAtBreaks
+    let result = await this.#checkPair(first)
+    for (const seen of others) if (result?.isSame !== false) result = await this.#checkPair(seen)
+    return result
+  }
+
+  async #checkPair(pair: SeenKeyValue | undefined): Promise<FingerprintResult | undefined> {
+    let seen = pair
     let lacksRevision = false
     if (seen !== undefined)
       try {
