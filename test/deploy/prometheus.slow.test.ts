@@ -162,14 +162,15 @@ describeWithTools(tools, 'a cluster that Prometheus scrapes', () => {
   )
 
   // The series of an alarm exists only while the alarm is active; see below. That of a user's limit
-  // needs --isolate-users, whose tests check it.
-  test.each(RULES.filter(({ alert }) => !/^Conclave(Alarm|UserNearLimit)$/.test(alert)))(
-    'has the series for $alert',
-    async ({ expr, annotations }) => {
-      const withoutCondition = expr.replace(/^absent|\s([<>]|==) [\d.]+$|\sunless .*$/, '')
-      await expectSeries(withoutCondition, annotations.summary)
-    },
-  )
+  // needs --isolate-users, and that of the largest client a heap that is half full. Their tests check them.
+  test.each(
+    RULES.filter(
+      ({ alert }) => !/^Conclave(Alarm|UserNearLimit|ClientMemoryNearlyFull)$/.test(alert),
+    ),
+  )('has the series for $alert', async ({ expr, annotations }) => {
+    const withoutCondition = expr.replace(/^absent|\s([<>]|==) [\d.]+$|\sunless .*$/, '')
+    await expectSeries(withoutCondition, annotations.summary)
+  })
 
   test('has no critical alert until certificates, backups and then the members fail', async () => {
     await expectSeries('absent(ALERTS{severity="critical"})')

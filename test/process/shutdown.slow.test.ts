@@ -79,7 +79,8 @@ describe('a member', () => {
 describe('conclave up', () => {
   async function up(): Promise<{ child: ChildProcess; directory: string; ports: number[] }> {
     const directory = await mkdtemp(join(tmpdir(), 'conclave-up-'))
-    cleanups.push(() => rm(directory, { recursive: true, force: true }))
+    // A member closes its ports before it writes its last files.
+    cleanups.push(() => rm(directory, { recursive: true, force: true, maxRetries: 10 }))
     const [port] = await findFreePorts(1)
     const args = ['up', '--size=1', `--port=${port}`, `--data-dir=${directory}`]
     const child = spawn(process.execPath, [COMMAND, ...args], {
