@@ -28,7 +28,8 @@ const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796, -30787, -307
 /** Returns {@link DatabaseDamaged} if LMDB has met an invalid page, otherwise undefined. */
 export function toDamageError(path: string, cause: unknown): DatabaseDamaged | undefined {
   const { code, message } = Object(cause) as { code?: unknown; message?: unknown }
-  if (!DAMAGE_CODES.has(code)) return undefined
+  // A wrong flag of a record gives MDB_BAD_TXN, which has other causes too.
+  if (!DAMAGE_CODES.has(code) && !/Invalid dupdata flag/.test(String(message))) return undefined
   return new DatabaseDamaged(path, `a page that is in use has invalid contents (${message})`)
 }
 

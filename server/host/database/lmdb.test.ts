@@ -163,6 +163,16 @@ describe.each([
   })
 })
 
+test('a wrong flag of a record in an open database is damage', async () => {
+  const path = await createDatabase(3, 1)
+  const database = await databases.open(path, ['a', 'b'])
+  // The flags and the length of the key stand in front of the key.
+  const changed = readFileSync(path, 'latin1').replace('\0\0\x02\0k1', '\x04\0\x02\0k1')
+  writeFileSync(path, changed, { encoding: 'latin1', flag: 'r+' })
+  expect(() => [...database.entries('a')]).toThrow(`${path} is damaged`)
+  await database.close()
+})
+
 test('reads during overlapping commits raise no false alarm', async () => {
   const database = await databases.open(await createDatabase(50, 1), ['a', 'b'])
   let isWriting = true
