@@ -19,6 +19,7 @@ const RELEASES = {
   '0.3': '4f916773',
   '0.4': 'fa22500e',
   '0.5': '5d605cdc',
+  '0.6': '104f8294',
 } as const
 
 /** The name of a release. */
