@@ -31,6 +31,7 @@ export { runInCleanContext } from './host/runtime/clean-context.js'
 export { formatDate } from './host/text/format-date.js'
 export { hidePasswords } from './host/text/hide-passwords.js'
 export { checkWellFormed, toBytes, toKey, toText } from './kv/bytes.js'
+export { encodeChange } from './kv/encode-change.js'
 export { withToJson } from './kv/json-form.js'
 export { toTxnResult } from './kv/op-result.js'
 export {

@@ -6,6 +6,7 @@ import { invalidArgument } from '../errors.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { Iteration } from '../watch/iteration.js'
 import type { Bytes } from './bytes.js'
+import { encodeChange } from './encode-change.js'
 import type { GuardedResult, UpdateResult } from './guarded-writes.js'
 import type { KeyValue } from './key-value.js'
 import type { Range } from './range.js'
@@ -237,8 +238,11 @@ export class TypedKv<Out, In = Out> {
   }
 
   /**
-   * Same as `kv.update`; `change` receives the typed key-value pair.
+   * Same as `kv.update`; `change` receives the typed key-value pair. Of a JSON value, it writes
+   * only the fields that `change` has changed.
    *
+   * @throws {ConclaveError} `invalid-value`: the stored value is invalid, or the new one would not be
+   *   read back.
    * @example
    * const counters = client.kv.withCodec(json<{ n: number }>())
    * await counters.update('hits', (kv) => ({ n: (kv?.value.n ?? 0) + 1 }))
@@ -251,7 +255,9 @@ export class TypedKv<Out, In = Out> {
     checkFunction(change, 'change')
     const encoded = async (current: KeyValue | null) => {
       const value = await change(current && this.#decode(current))
-      return value === undefined ? undefined : encodeValue(this.#codec, value)
+      if (value === undefined) return undefined
+      if (current === null) return encodeValue(this.#codec, value)
+      return encodeChange(this.#codec, current.key, current.value, value)
     }
     const result = await this.#kv.update(key, encoded, options)
     return { ...result, prev: result.prev && this.#toTyped(result.prev) }

@@ -13,6 +13,7 @@ import {
 import {
   checkOptionNames,
   checkString,
+  encodeValue,
   invalidArgument,
   type Known,
   messageOf,
@@ -23,7 +24,7 @@ import { checkClient, checkCodec } from '../core/checks/values.js'
 import { guardedPut } from '../core/commits/guarded-put.js'
 import { hasCode } from '../core/errors.js'
 import { trackMethods } from '../core/pending/track-methods.js'
-import { encodeChecked } from './config.js'
+import { checkDecodable } from './config.js'
 import { LastValidValue } from './last-valid-value.js'
 
 /** Options for a {@link ConfigTree}. */
@@ -116,7 +117,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
     checkPath(path)
     const key = `${this.prefix}/${path}`
     const modRevision = this.storedKeys.get(key)?.modRevision ?? 0
-    const bytes = encodeChecked(this.#codec, value, key)
+    const bytes = checkDecodable(this.#codec, encodeValue(this.#codec, value), key)
     const revision = await guardedPut(this.client, key, bytes, modRevision, options)
     await this.reached(revision)
     return revision

@@ -1,6 +1,7 @@
 /** A typed and validated configuration value, stored under one key. */
 
 import {
+  type Bytes,
   type Cache,
   ConclaveError,
   json,
@@ -9,7 +10,13 @@ import {
   type RequestOptions,
   type ValueCodec,
 } from '../../client/index.js'
-import { checkFunction, checkOptionNames, encodeValue, type Known } from '../../client/internal.js'
+import {
+  checkFunction,
+  checkOptionNames,
+  encodeChange,
+  encodeValue,
+  type Known,
+} from '../../client/internal.js'
 import { copyData } from '../core/cached-values.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
@@ -126,13 +133,16 @@ export class Config<T> extends LastValidValue<T> {
    *   of `kv.put()`.
    */
   async set(value: T, options: RequestOptions = {}): Promise<number> {
-    return this.#put(value, this.storedKeys.get(this.key)?.modRevision ?? 0, options)
+    const modRevision = this.storedKeys.get(this.key)?.modRevision ?? 0
+    return this.#put(encodeValue(this.#codec, value), modRevision, options)
   }
 
   /**
    * Changes the value once it has been read. After a conflict, `change` gets the new value.
    * Concurrent updates through one client run one after another. `signal` and `timeoutMs` also end
    * the wait for `change`.
+   *
+   * Of a JSON value, it writes only the fields that `change` has changed.
    *
    * If `change` does not return, other updates continue after 1 s.
    *
@@ -142,7 +152,8 @@ export class Config<T> extends LastValidValue<T> {
    *   times.
    * @returns the revision of the write.
    * @throws the error thrown by `change`.
-   * @throws {ConclaveError} `conflict` after 64 attempts. Other errors are those of {@link set}.
+   * @throws {ConclaveError} `conflict` after 64 attempts; `invalid-value`: the stored value is
+   *   invalid, or the new one would not be read back. Other errors are those of {@link set}.
    */
   async update(
     change: (value: T) => T | Promise<T>,
@@ -163,14 +174,17 @@ export class Config<T> extends LastValidValue<T> {
       await lock.acquire(`config ${this.key}`, waiting)
       waiting.throwIfEnded()
       obstacle = 'the callback did not return'
-      // There must be no `await` between this line and the next, so that the revision belongs to the
-      // value.
-      const modRevision = this.storedKeys.get(this.key)?.modRevision ?? 0
-      const value = await waiting.race(Promise.resolve(change(this.#copyValue())), 0)
+      const stored = this.storedKeys.get(this.key)
+      // Without a default, a deleted key leaves its last value in use.
+      const kv = stored ?? (this.isDefault ? undefined : this.#valid.kv)
+      // Only the codec can copy an instance of a class.
+      const current = copyData(kv ? kv.decode(this.#codec) : this.getOriginal())
+      const value = await waiting.race(Promise.resolve(change(current)), 0)
       obstacle = undefined
+      const bytes = encodeChange(this.#codec, Buffer.from(this.key), kv?.value, value)
       const request = { ...options, signal: waiting.signal }
       try {
-        return await this.#put(value, modRevision, request)
+        return await this.#put(bytes, stored?.modRevision ?? 0, request)
       } catch (error) {
         if (!hasCode(error, 'conflict') || isLast) throw error
       }
@@ -198,14 +212,8 @@ export class Config<T> extends LastValidValue<T> {
     })
   }
 
-  /** Decodes the value again, since only the codec can copy an instance of a class. */
-  #copyValue(): T {
-    const value = this.getOriginal()
-    return copyData(this.isDefault ? value : this.#valid.kv!.decode(this.#codec))
-  }
-
-  async #put(value: T, modRevision: number, options: RequestOptions): Promise<number> {
-    const bytes = encodeChecked(this.#codec, value, this.key)
+  async #put(encoded: Bytes, modRevision: number, options: RequestOptions): Promise<number> {
+    const bytes = checkDecodable(this.#codec, encoded, this.key)
     const revision = await guardedPut(this.client, this.key, bytes, modRevision, options)
     await this.reached(revision)
     return revision
@@ -213,12 +221,11 @@ export class Config<T> extends LastValidValue<T> {
 }
 
 /**
- * Encodes a value, and checks that it can be decoded again.
+ * Checks that an encoded value can be decoded again, and returns its bytes.
  *
  * @throws {ConclaveError} `invalid-value`.
  */
-export function encodeChecked<T>(codec: ValueCodec<T>, value: T, key: string): Uint8Array {
-  const encoded = encodeValue(codec, value)
+export function checkDecodable<T>(codec: ValueCodec<T>, encoded: Bytes, key: string): Uint8Array {
   const bytes = typeof encoded === 'string' ? new TextEncoder().encode(encoded) : encoded
   const stored = { createRevision: 1, modRevision: 1, version: 1, lease: 0n }
   new KeyValue({ key: new TextEncoder().encode(key), value: bytes, ...stored }).decode(codec)

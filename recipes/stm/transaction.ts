@@ -13,12 +13,13 @@ import {
   checkBytes,
   checkOptionNames,
   describeValue,
+  encodeChange,
   encodeValue,
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
 import { checkCodec, checkInternalCall } from '../core/checks/values.js'
-import { keyRange } from './key-range.js'
+import { keyRange, keyToText } from './key-range.js'
 import type { ReadSet } from './read-set.js'
 import type { WriteSet } from './write-set.js'
 
@@ -29,6 +30,8 @@ import type { WriteSet } from './write-set.js'
 export interface TransactionAttempt {
   readonly reads: ReadSet
   readonly writes: WriteSet
+  /** The keys whose values the body has read, by their {@link keyToText}. */
+  readonly seen: Map<string, KeyValue>
   readonly signal: AbortSignal
   /** @throws {ConclaveError} `failed-precondition`: the attempt has ended. */
   readonly checkOpen: () => void
@@ -84,7 +87,7 @@ export class Transaction<Out = unknown, In = Out> {
     const { reads, writes } = this.#getOpenAttempt()
     const written = writes.get(key)
     const kv = written === undefined ? await this.#readWithinLimit(reads.readKey(key)) : written.kv
-    return kv?.decode(this.#codec) as T | undefined
+    return kv && this.#decode<T>(kv)
   }
 
   /**
@@ -97,7 +100,7 @@ export class Transaction<Out = unknown, In = Out> {
     checkRange(range)
     const { reads, writes } = this.#getOpenAttempt()
     const kvs = writes.applyTo(keyRange(range), await this.#readWithinLimit(reads.readRange(range)))
-    return kvs.map((kv) => this.#entry<T>(kv))
+    return kvs.map((kv) => ({ key: kv.key, keyString: kv.keyString, value: this.#decode<T>(kv) }))
   }
 
   /**
@@ -112,13 +115,23 @@ export class Transaction<Out = unknown, In = Out> {
   /**
    * Puts a key on commit. Without `lease`, the key is detached from its previous lease.
    *
-   * @throws {ConclaveError} `invalid-argument`, `too-many-operations`.
+   * Of a JSON value that the transaction has read, it writes only the changed fields. To replace
+   * such a value as a whole, {@link delete} the key first.
+   *
+   * @throws {ConclaveError} `invalid-argument`, `too-many-operations`; `invalid-value`: the changed
+   *   value would not be read back.
    */
   put(key: Bytes, value: In, options: { readonly lease?: Lease | bigint } = {}): void {
     checkBytes(key, 'key')
     checkOptionNames(options, PUT_NAMES)
-    const { writes, checkSize } = this.#getOpenAttempt()
-    writes.put(key, encodeValue(this.#codec, value), options.lease ?? 0n)
+    const { writes, seen, checkSize } = this.#getOpenAttempt()
+    const read = seen.get(keyToText(key))
+    // After a write of its own, the transaction changes that write.
+    const current = read && (writes.get(key) ?? { kv: read }).kv
+    const bytes = current
+      ? encodeChange(this.#codec, current.key, current.value, value)
+      : encodeValue(this.#codec, value)
+    writes.put(key, bytes, options.lease ?? 0n)
     checkSize()
   }
 
@@ -158,9 +171,10 @@ export class Transaction<Out = unknown, In = Out> {
     return read
   }
 
-  #entry<T>(kv: KeyValue): TransactionEntry<T> {
-    const { key, keyString } = kv
-    return { key, keyString, value: kv.decode(this.#codec) as unknown as T }
+  #decode<T>(kv: KeyValue): T {
+    const value = kv.decode(this.#codec)
+    this.#attempt.seen.set(keyToText(kv.key), kv)
+    return value as unknown as T
   }
 }
 
