@@ -36,14 +36,14 @@ export function readHeapDataBytes(): number {
 }
 
 /**
- * Replaces this process with one whose heap suits the memory. The pid, the parent and the standard
- * streams stay the same. Call it before anything is written or opened.
+ * Replaces this process with one whose heap suits the memory. The pid, the parent, the variables
+ * and the standard streams stay the same. Call it before anything is written or opened.
  *
  * Returns without effect if a flag sets the heap's size, or if the process cannot be replaced: on
  * Windows, before Node.js 22.15, or if it uses inherited descriptors, which would be closed.
  */
 export function resizeHeap(): void {
-  const { execve } = process as { execve?: (file: string, args: string[]) => never }
+  const { execve } = process as { execve?: (file: string, args: string[], env: object) => never }
   const { execPath, execArgv, argv, env, versions } = process
   if (!execve || process.platform === 'win32' || versions['deno'] || versions['bun']) return
   if (readHeapFlags().size > 0 || process.channel !== undefined) return
@@ -51,7 +51,8 @@ export function resizeHeap(): void {
   if (/\/(dev|proc\/self)\/fd\//.test(settings)) return
   const flag = `--max-old-space-size=${Math.floor(chooseHeapBytes() / MiB)}`
   try {
-    execve(execPath, [process.argv0, flag, ...execArgv, ...argv.slice(1)])
+    // Before Node.js 22.21 and 24.10, the default is an empty environment.
+    execve(execPath, [process.argv0, flag, ...execArgv, ...argv.slice(1)], env)
   } catch {
     // Node's permission model forbids it. The member runs with V8's default heap.
   }
