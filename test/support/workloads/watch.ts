@@ -67,10 +67,7 @@ class Watches implements Workload, TrackedWatcher {
     this.#pendingRequests.push(request)
     if (this.#isRunning) return
     this.#isRunning = true
-    const over = () => {
-      this.#isRunning = false
-    }
-    this.#worker.trackUntilClose(this.#run().finally(over))
+    this.#worker.trackUntilClose(this.#run())
   }
 
   /** Adds a watch id to some requests. It may already be in use. */
@@ -99,6 +96,8 @@ class Watches implements Workload, TrackedWatcher {
       material.watchTraces.push(...connection.traces)
       await this.#worker.sleep(this.#random.between(0, REOPEN_MS_MAX), closing)
     }
+    // In the same turn as the loop's last check, or a watcher that is added in between never starts.
+    this.#isRunning = false
   }
 }
 
