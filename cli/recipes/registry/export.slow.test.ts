@@ -105,7 +105,6 @@ test('writes each format', async () => {
     '/skydns/internal/svc/x/conclave {"host":"2001:db8::1","port":443,"weight":50,"ttl":5}',
     'traefik/http/services/x/loadBalancer/passHostHeader T',
     'traefik/http/services/x/loadBalancer/servers/conclave/url https://[2001:db8::1]:443',
-    'traefik/http/services/x/loadBalancer/servers/conclave/weight 50',
   ])
   expect(records.filter(({ lease }) => lease !== 0n)).toEqual([])
   expect(readTargets()[1]).toEqual({
@@ -120,6 +119,30 @@ test('writes each format', async () => {
       __meta_conclave_metadata___address__: 'other:1',
     },
   })
+})
+
+test('gives Traefik weights only while those of a service differ', async () => {
+  const waitForWeights = (expected: string) =>
+    waitForList(() => read('traefik/', /^\d+$/), expected)
+  await put('x/a', { weight: 2 })
+  await put('x/b', { weight: 2 })
+  await put('x/standby', { weight: 0 })
+  await put('x/tcp', { protocol: 'tcp' })
+  await put('y/c')
+  const first = startExporter()
+  await waitForList(readTraefikHosts, 'a b c')
+  expect(await read('traefik/', /^\d+$/)).toEqual([])
+  await put('x/d', { weight: 0.5 })
+  await waitForWeights('200 200 50')
+  await put('x/d', { weight: 0.5, status: 'draining' })
+  await waitForWeights('')
+  await put('x/b')
+  await waitForWeights('100 200')
+  await first.stop()
+  await put('x/a')
+  startExporter()
+  await waitForWeights('')
+  await waitForList(readTraefikHosts, 'a b c')
 })
 
 test('exports instances that are up and valid, and those with weight 0 as a last resort', async () => {

@@ -2,7 +2,8 @@
  * The keys that CoreDNS and Traefik read. A record is the keys of one instance.
  *
  *     /skydns/<zone, reversed>/<label>/<record name>                            JSON
- *     traefik/http/services/<label>/loadBalancer/servers/<record name>/url      and /weight
+ *     traefik/http/services/<label>/loadBalancer/servers/<record name>/url
+ *     traefik/http/services/<label>/loadBalancer/servers/<record name>/weight   if weights differ
  *     traefik/http/services/<label>/loadBalancer/passHostHeader                 the placeholder
  */
 
@@ -25,8 +26,13 @@ export interface StoreFormat {
    * marks it as the exporter's own.
    */
   readonly placeholder?: { readonly suffix: string; readonly value: string }
-  /** Returns a value for each suffix, or undefined if the program cannot use the instance. */
-  toValues(instance: Instance): readonly string[] | undefined
+  /**
+   * Returns the values in the order of the suffixes, or undefined if the program cannot use the
+   * instance. A key without a value must not exist.
+   *
+   * @param isWeighted whether the exported instances of the service differ in weight.
+   */
+  toValues(instance: Instance, isWeighted: boolean): readonly string[] | undefined
   /**
    * Returns the label whose records would hide or break another writer's key, if there is one.
    *
@@ -84,10 +90,12 @@ export function createTraefikFormat(rootKey: string): StoreFormat {
     // Traefik drops the routers of an undefined service, and other routers get their requests. With
     // any setting, it answers 503. This one is the default, in a rare spelling of true.
     placeholder: { suffix: '/loadBalancer/passHostHeader', value: 'T' },
-    toValues(instance) {
+    toValues(instance, isWeighted) {
       const scheme = SCHEMES.get(instance.protocol.toLowerCase())
       if (scheme === undefined) return undefined
-      return [`${scheme}://${hostPort(instance)}`, `${toWholeWeight(instance.weight)}`]
+      const url = `${scheme}://${hostPort(instance)}`
+      // Traefik 2 drops all keys under its root if one server has a weight.
+      return isWeighted ? [url, `${toWholeWeight(instance.weight)}`] : [url]
     },
     // Traefik disables a service that has two types.
     findConflict: (rest) =>

@@ -5,6 +5,7 @@
  * name is what marks a key as the exporter's own.
  */
 
+import type { Instance } from '../../../recipes/internal.js'
 import type { StoreFormat } from './formats.js'
 import { hashName } from './names.js'
 import type { InstanceState, RegistryView, ViewListener } from './registry-view.js'
@@ -12,7 +13,7 @@ import type { InstanceState, RegistryView, ViewListener } from './registry-view.
 /** A record to compare with the store. */
 export interface DueRecord {
   readonly keys: readonly string[]
-  /** A value for each key, or undefined if the keys should not exist. */
+  /** The values in the order of the keys. A key without a value should not exist. */
   readonly values: readonly string[] | undefined
   /** Set for a placeholder. If its key has another value, it belongs to another writer. */
   readonly ownValue?: string
@@ -20,8 +21,8 @@ export interface DueRecord {
 
 /** What the table knows about one label. Records are identified by their key without a suffix. */
 class LabelRecords {
-  /** The values of the instances that are up. */
-  readonly values = new Map<string, readonly string[]>()
+  /** The instances that are up, and that the program can use. */
+  readonly instances = new Map<string, Instance>()
   /** Those of them with weight 0. */
   readonly standbys = new Set<string>()
   /** Other writers' keys that records would hide or break. */
@@ -30,18 +31,41 @@ class LabelRecords {
   readonly overrides = new Set<string>()
   /** Records of an earlier exporter that stay while the label is in doubt. */
   readonly kept = new Set<string>()
+  /** How many instances have each weight above 0. */
+  readonly #weightCounts = new Map<number, number>()
+
+  get isWeighted(): boolean {
+    return this.#weightCounts.size > 1
+  }
 
   get hasOnlyStandbys(): boolean {
-    return this.standbys.size === this.values.size
+    return this.standbys.size === this.instances.size
   }
 
   get isEmpty(): boolean {
-    return this.values.size + this.conflicts.size + this.overrides.size + this.kept.size === 0
+    return this.instances.size + this.conflicts.size + this.overrides.size + this.kept.size === 0
   }
 
-  findValues(record: string): readonly string[] | undefined {
+  setInstance(record: string, instance: Instance | undefined): void {
+    this.#countWeight(this.instances.get(record), -1)
+    this.#countWeight(instance, 1)
+    if (instance === undefined) this.instances.delete(record)
+    else this.instances.set(record, instance)
+    if (instance?.weight === 0) this.standbys.add(record)
+    else this.standbys.delete(record)
+  }
+
+  findValues(record: string, format: StoreFormat): readonly string[] | undefined {
     const isUnused = this.standbys.has(record) && !this.hasOnlyStandbys
-    return isUnused || this.conflicts.size > 0 ? undefined : this.values.get(record)
+    const instance = isUnused || this.conflicts.size > 0 ? undefined : this.instances.get(record)
+    return instance && format.toValues(instance, this.isWeighted)
+  }
+
+  #countWeight(instance: Instance | undefined, change: number): void {
+    if (instance === undefined || instance.weight === 0) return
+    const count = (this.#weightCounts.get(instance.weight) ?? 0) + change
+    if (count === 0) this.#weightCounts.delete(instance.weight)
+    else this.#weightCounts.set(instance.weight, count)
   }
 }
 
@@ -72,23 +96,21 @@ export class RecordTable implements ViewListener {
   onInstance({ label, instance, isUp }: InstanceState): void {
     const { prefix, program, toValues } = this.#format
     const record = `${prefix}${label}${this.#namePrefix}${hashName(instance.id, ID_HASH_LENGTH)}`
-    const usable = toValues(instance)
-    const values = isUp ? usable : undefined
-    if (usable !== undefined) this.#markPlaceholderDue(label)
+    const isUsable = toValues(instance, false) !== undefined
+    const exported = isUp && isUsable ? instance : undefined
+    if (isUsable) this.#markPlaceholderDue(label)
     this.#change(label, (records) => {
-      if (values !== undefined && records.values.size === 0) {
+      if (exported !== undefined && records.instances.size === 0) {
         if (label !== instance.name)
           this.#warn(`The service '${instance.name}' has the name '${label}' in ${program}.`)
         this.#warnOfConflict(label, records)
       }
-      const hadOnlyStandbys = records.hasOnlyStandbys
-      if (values === undefined) records.values.delete(record)
-      else records.values.set(record, values)
-      if (values !== undefined && instance.weight === 0) records.standbys.add(record)
-      else records.standbys.delete(record)
+      const { hasOnlyStandbys: hadOnlyStandbys, isWeighted: wasWeighted } = records
+      records.setInstance(record, exported)
       this.#markDue(label, [record, ...records.kept])
       records.kept.clear()
       if (records.hasOnlyStandbys !== hadOnlyStandbys) this.#markDue(label, records.standbys)
+      if (records.isWeighted !== wasWeighted) this.#markDue(label, records.instances.keys())
     })
   }
 
@@ -127,7 +149,10 @@ export class RecordTable implements ViewListener {
   #toDueRecord(record: string, records: LabelRecords | undefined): DueRecord {
     const { suffixes, placeholder } = this.#format
     if (placeholder === undefined || !record.endsWith(placeholder.suffix))
-      return { keys: suffixes.map((one) => record + one), values: records?.findValues(record) }
+      return {
+        keys: suffixes.map((one) => record + one),
+        values: records?.findValues(record, this.#format),
+      }
     const isUnwanted = records !== undefined && records.conflicts.size + records.overrides.size > 0
     const ownValue = placeholder.value
     return { keys: [record], values: isUnwanted ? undefined : [ownValue], ownValue }
@@ -138,10 +163,10 @@ export class RecordTable implements ViewListener {
     const suffix = this.#format.placeholder?.suffix
     const label = path.split('/', 1)[0]!.toLowerCase()
     if (suffix === undefined || path.toLowerCase() !== label + suffix.toLowerCase()) return
-    this.#change(label, ({ overrides, conflicts, values }) => {
+    this.#change(label, ({ overrides, conflicts, instances }) => {
       if (exists && path !== label + suffix) overrides.add(path)
       else overrides.delete(path)
-      if (overrides.size + conflicts.size + values.size > 0) this.#markPlaceholderDue(label)
+      if (overrides.size + conflicts.size + instances.size > 0) this.#markPlaceholderDue(label)
     })
   }
 
@@ -156,10 +181,10 @@ export class RecordTable implements ViewListener {
       const hadConflict = records.conflicts.size > 0
       if (exists) records.conflicts.add(key)
       else records.conflicts.delete(key)
-      if (exists || records.values.size > 0) this.#markPlaceholderDue(label)
-      if (hadConflict === records.conflicts.size > 0 || records.values.size === 0) return
+      if (exists || records.instances.size > 0) this.#markPlaceholderDue(label)
+      if (hadConflict === records.conflicts.size > 0 || records.instances.size === 0) return
       this.#warnOfConflict(label, records)
-      this.#markDue(label, records.values.keys())
+      this.#markDue(label, records.instances.keys())
     })
   }
 
