@@ -16,6 +16,13 @@ spec:
     spec:
       # Keep this above the pause of preStop (5 s) plus closeTimeoutMs in service.mjs (25 s).
       terminationGracePeriodSeconds: 35
+      # With the container's settings below, this meets the Pod Security Standard "restricted".
+      securityContext:
+        runAsNonRoot: true
+        # The user "node" of the official Node.js images.
+        runAsUser: 1000
+        runAsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: orders
           # Replace this with your image, which has service.mjs in its working directory.
@@ -35,6 +42,9 @@ spec:
           lifecycle:
             preStop:
               sleep: { seconds: 5 }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
           # With subPath, renewed certificates would not reach the pod.
           volumeMounts:
             - { name: conclave, mountPath: /etc/conclave, readOnly: true }

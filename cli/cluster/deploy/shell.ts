@@ -10,6 +10,12 @@ import { CliError, ExitCode } from '../../core/cli-error.js'
 const COMMAND_MS_MAX = 3_600_000
 const OUTPUT_LENGTH_MAX = 16 * 2 ** 20
 
+/**
+ * Shell commands that define the functions of `$folder/platform.sh`. A kuberc would change what the
+ * calls of kubectl do, such as asking before a deletion.
+ */
+export const LOAD_PLATFORM = `export KUBERC=off; eval "$(tr -d '\\r' <"$folder/platform.sh")"`
+
 /** The input and output of a command. By default, it has no input. */
 export interface Streams {
   readonly input?: string
@@ -39,7 +45,7 @@ export class Shell {
   readonly #terminal: Terminal
 
   constructor(folder: string, terminal: Terminal) {
-    this.#prelude = `folder=${toCommandLine(resolve(folder))}; eval "$(tr -d '\\r' <"$folder/platform.sh")"`
+    this.#prelude = `folder=${toCommandLine(resolve(folder))}; ${LOAD_PLATFORM}`
     this.#terminal = terminal
   }
 

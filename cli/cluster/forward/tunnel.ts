@@ -3,6 +3,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
 import { resolve } from 'node:path'
+import { LOAD_PLATFORM } from '../deploy/shell.js'
 
 /** Time in which kubectl must listen, in milliseconds. */
 const START_MS_MAX = 20_000
@@ -15,7 +16,7 @@ const OUTPUT_LENGTH_MAX = 2_000
 /** The end of its input kills the script's process group, with whatever `kube` has started. */
 const SCRIPT = `exec 3<&0 </dev/null
 { trap '' TERM; read -r _ <&3 || kill -s TERM 0; sleep 1; kill -s KILL 0; } >/dev/null 2>&1 &
-folder=$1; shift; eval "$(tr -d '\\r' <"$folder/platform.sh")"
+folder=$1; shift; ${LOAD_PLATFORM}
 kube "$@"`
 
 /** A pod, and the folder whose `platform.sh` reaches it. */

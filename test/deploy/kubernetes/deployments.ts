@@ -49,6 +49,21 @@ export function testDeployments(init: (nodes: string) => Promise<KubernetesOpera
     expect(await operator.listUids()).toEqual(before)
   })
 
+  test("ignores the operator's kuberc", async () => {
+    const operator = await init('n1')
+    const defaults = [
+      ['delete', 'interactive'],
+      ['apply', 'server-side'],
+    ].map(([command, name]) => ({ command, options: [{ name, default: 'true' }] }))
+    const kuberc = { apiVersion: 'kubectl.config.k8s.io/v1beta1', kind: 'Preference', defaults }
+    await operator.deploy()
+    const before = await operator.listUids()
+    operator.setBackupCount(7)
+    const setup = `echo '${JSON.stringify(kuberc)}' >kuberc; export KUBERC=$PWD/kuberc`
+    expect(await operator.startDeploy('', setup).waitForEnd()).toMatchObject({ code: 0 })
+    expect(await operator.listUids()).not.toEqual(before)
+  })
+
   test('names a storage class that does not exist', async () => {
     const operator = await init('n1')
     operator.folder.edit('stateful-set-patch.yaml', (text) =>

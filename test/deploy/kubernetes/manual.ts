@@ -57,6 +57,8 @@ const SECTIONS: Record<string, (reader: Reader) => Promise<void>> = {
     const source = 'deploy/kubernetes-service'
     cpSync(`${source}/deployment.yaml`, join(operator.directory, 'deployment.yaml'))
     operator.cluster.pushImage('registry.example.com/orders:1.0.0', `${source}/service.mjs`)
+    await operator.run(`kubectl label namespace default pod-security.kubernetes.io/enforce=restricted
+      kubectl apply --filename deployment.yaml --dry-run=server --warnings-as-errors`)
     await runBlock()
     // The Service's address works a moment after its pods are ready. It may lead to the caller.
     const script = `const call = (signal) => fetch('http://orders', { signal }).then((one) => one.text())
