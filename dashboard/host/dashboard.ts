@@ -25,19 +25,25 @@ import { Visitors } from './visitors.js'
 
 /** Options for {@link createDashboard}. */
 export interface DashboardOptions {
-  /** The client that reads and acts when no login is needed. The dashboard does not close it. */
+  /**
+   * The client that checks whether the cluster has authentication enabled, and that acts for
+   * anonymous visitors. The dashboard does not close it.
+   */
   readonly client: Client
   /**
-   * Creates a client from a visitor's user name and password. With it, visitors must log in if the
-   * cluster has authentication enabled. Default: all visitors act as `client`.
+   * Creates a client from a visitor's user name and password. Required without `allowAnonymous`.
    *
-   * A visitor can do only what their user can. The dashboard closes these clients. Without this
-   * option, put your own login in front. For up to a second after authentication has been enabled,
-   * visitors who have not logged in can still read as `client`.
+   * A visitor can do only what their user can. The dashboard closes these clients.
    */
   readonly login?: ((credentials: Credentials) => Client) | undefined
-  /** Refuses all visitors while the cluster has no authentication. Needs `login`. Default: false. */
-  readonly requireLogin?: boolean | undefined
+  /**
+   * Serves visitors who have not logged in, with the rights of `client`. With `login`, it does so
+   * only while the cluster has no authentication. Default: false.
+   *
+   * Put your own login in front. For up to a second after authentication has been enabled, such
+   * visitors can still read as `client`.
+   */
+  readonly allowAnonymous?: boolean | undefined
   /** Refuses all actions, and hides their buttons. Default: false. */
   readonly readOnly?: boolean | undefined
   /**
@@ -62,7 +68,7 @@ export interface Dashboard {
 const OPTION_NAMES: Known<keyof DashboardOptions> = {
   client: true,
   login: true,
-  requireLogin: true,
+  allowAnonymous: true,
   readOnly: true,
   hosts: true,
   prefix: true,
@@ -71,9 +77,9 @@ const OPTION_NAMES: Known<keyof DashboardOptions> = {
 /**
  * Creates the dashboard. It responds to every request that it gets, under any path.
  *
- * @throws {ConclaveError} `invalid-argument`.
+ * @throws {ConclaveError} `invalid-argument`, also if neither `login` nor `allowAnonymous` is set.
  * @example
- * const dashboard = createDashboard({ client, readOnly: true })
+ * const dashboard = createDashboard({ client, login: (auth) => connect({ auth }) })
  */
 export function createDashboard(options: DashboardOptions): Dashboard {
   return buildDashboard(options, false)
@@ -82,9 +88,15 @@ export function createDashboard(options: DashboardOptions): Dashboard {
 /** Like {@link createDashboard}. `isAnonymous` promises that `client` has no user or certificate. */
 export function buildDashboard(options: DashboardOptions, isAnonymous: boolean): Dashboard {
   checkOptions(options)
-  const { client, login, requireLogin = false, readOnly = false, prefix = DEFAULT_PREFIX } = options
+  const {
+    client,
+    login,
+    allowAnonymous = false,
+    readOnly = false,
+    prefix = DEFAULT_PREFIX,
+  } = options
   const hosts = (options.hosts ?? []).map((host) => host.toLowerCase())
-  const visitors = new Visitors(client, login, requireLogin, isAnonymous)
+  const visitors = new Visitors(client, login, allowAnonymous, isAnonymous)
   const api = new ApiHandler(visitors, {
     isReadOnly: readOnly,
     prefix,
@@ -118,7 +130,7 @@ function checkOptions(options: DashboardOptions): void {
   const {
     client,
     login,
-    requireLogin = false,
+    allowAnonymous = false,
     readOnly = false,
     hosts = [],
     prefix,
@@ -126,10 +138,8 @@ function checkOptions(options: DashboardOptions): void {
   if (client?.maintenance === undefined)
     throw invalidArgument(`client must be a client from connect(), not ${describeValue(client)}.`)
   checkOptionalFunction(login, 'login')
-  checkBoolean(requireLogin, 'requireLogin')
+  checkBoolean(allowAnonymous, 'allowAnonymous')
   checkBoolean(readOnly, 'readOnly')
-  if (requireLogin && login === undefined)
-    throw invalidArgument('requireLogin needs the option login.')
   if (prefix !== undefined) checkName(prefix, 'prefix')
   checkList(hosts, 'hosts')
   for (const host of hosts) {
@@ -142,4 +152,8 @@ function checkOptions(options: DashboardOptions): void {
     if (port < 1 || port > 65_535)
       throw invalidArgument(`hosts must have ports from 1 to 65535, not ${describeValue(host)}.`)
   }
+  if (login === undefined && !allowAnonymous)
+    throw invalidArgument(
+      'The dashboard needs the option login, such as (auth) => connect({ auth }). If your server has its own login in front of it, pass allowAnonymous: true.',
+    )
 }

@@ -30,7 +30,7 @@ export class Visitors {
   constructor(
     readonly client: Client,
     readonly login: ((credentials: Credentials) => Client) | undefined,
-    readonly isLoginRequired: boolean,
+    readonly allowsAnonymous: boolean,
     isAnonymous: boolean,
   ) {
     // The cluster itself refuses an anonymous client if it has to.
@@ -108,14 +108,17 @@ export class Visitors {
   }
 
   async #needsLogin(isFresh: boolean, needsQuorum: boolean): Promise<boolean> {
-    if (this.login === undefined) return false
+    if (this.login === undefined) return !this.allowsAnonymous
     const nowMs = this.client.clock.now()
     if (isFresh || this.#authState === undefined || this.#authState.untilMs < nowMs)
       this.#authState = { isEnabled: this.#askCluster(), untilMs: nowMs + AUTH_STATE_MS }
     const { isEnabled } = this.#authState
     if (await (needsQuorum ? isEnabled : this.#orLastAnswer(isEnabled))) return true
-    if (!this.isLoginRequired) return false
-    throw new Refusal(403, 'The dashboard requires a login. Enable authentication in the cluster.')
+    if (this.allowsAnonymous) return false
+    throw new Refusal(
+      403,
+      'The dashboard requires a login, but the cluster has no authentication. Enable it, or set the option allowAnonymous or --allow-anonymous.',
+    )
   }
 
   async #askCluster(): Promise<boolean> {

@@ -9,7 +9,10 @@ import { createDashboard } from 'conclave/dashboard'
 
 /** Serves the dashboard on a free loopback port. */
 export async function serveDashboard(client: Client): Promise<{ url: string; stop(): void }> {
-  const server = createServer(createDashboard({ client })).listen(0, '127.0.0.1')
+  const server = createServer(createDashboard({ client, allowAnonymous: true })).listen(
+    0,
+    '127.0.0.1',
+  )
   await once(server, 'listening')
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
   return { url, stop: () => server.close().closeAllConnections() }

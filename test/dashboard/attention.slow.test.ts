@@ -14,7 +14,7 @@ import { call, listen } from './call.js'
 async function start(advertisedUrl?: string) {
   const member = await startMember(advertisedUrl ? { advertiseClientUrls: [advertisedUrl] } : {})
   await waitFor('its URL', async () => !!(await member.client.cluster.list())[0]!.clientUrls[0])
-  const url = await listen(createDashboard({ client: member.client }))
+  const url = await listen(createDashboard({ client: member.client, allowAnonymous: true }))
   const readFindings = async () => ((await call(`${url}api/checkCluster`)).data as Report).findings
   return { ...member, readFindings, dashboardUrl: url }
 }

@@ -16,7 +16,7 @@ const ROOT = { username: 'root', password: 'root-pw' }
 
 async function start(options: Partial<DashboardOptions> = {}) {
   const member = await startMember()
-  const dashboard = createDashboard({ client: member.client, ...options })
+  const dashboard = createDashboard({ client: member.client, allowAnonymous: true, ...options })
   cleanups.push(() => dashboard.close())
   const seen = { requests: 0 }
   const url = await listen((request, response) => {
@@ -58,7 +58,10 @@ test.each([
   [{ readonly: true }, 'readonly'],
   [{ readOnly: 'yes' }, 'readOnly'],
   [{ login: true }, 'login'],
-  [{ requireLogin: true }, 'needs the option login'],
+  [{}, 'needs the option login'],
+  [{ readOnly: true, allowAnonymous: false }, 'needs the option login'],
+  [{ allowAnonymous: 'false' }, 'allowAnonymous must'],
+  [{ requireLogin: true }, "Unknown option 'requireLogin'"],
   [{ hosts: 'ops.example.com' }, 'hosts'],
   [{ hosts: ['https://ops.example.com'] }, 'without a scheme'],
   [{ hosts: ['ops.test:99999'] }, 'from 1 to 65535'],
@@ -202,7 +205,7 @@ describe('a browser that', () => {
 
   test('stops reading holds one of 64 responses, and gives way to others', async () => {
     const { client } = await startMember()
-    const dashboard = createDashboard({ client })
+    const dashboard = createDashboard({ client, allowAnonymous: true })
     const held = new Set<unknown>()
     const url = await listen((request, response) => {
       dashboard(request, response)
@@ -252,16 +255,19 @@ describe('with the option login', () => {
   })
 
   test('an action needs a login as soon as authentication is enabled', async () => {
-    const { url, root } = await startWithLogin()
+    const { url, root } = await startWithLogin({ allowAnonymous: true })
     expect((await call(`${url}api/locks`)).status).toBe(200)
     await root.auth.enable()
     const body = { path: 'a', fencingToken: 1 }
     expect((await call(`${url}api/releaseLock`, { body })).status).toBe(401)
   })
 
-  test('requireLogin refuses visitors while the cluster has no authentication', async () => {
-    const { url, logIn } = await startWithLogin({ requireLogin: true })
-    expect((await call(`${url}api/locks`)).status).toBe(403)
+  test('no call is served while the cluster has no authentication', async () => {
+    const { url, logIn } = await startWithLogin()
+    for (const name of Object.keys(QUERIES))
+      expect([name, (await call(`${url}api/${name}`)).status]).toEqual([name, 403])
+    for (const name of Object.keys(ACTIONS))
+      expect([name, (await call(`${url}api/${name}`, { body: {} })).status]).toEqual([name, 403])
     expect((await logIn(ROOT)).status).toBe(403)
   })
 

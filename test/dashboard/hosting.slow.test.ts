@@ -49,7 +49,7 @@ describeShop('the dashboard', { hasWorkers: false }, ({ shop, open }) => {
     const { client } = shop()
     const lock = await holdLock(client, 'conclave')
     const page = await open('locks?name=orders/ledger', {
-      url: await MOUNTS[name]!(createDashboard({ client })),
+      url: await MOUNTS[name]!(createDashboard({ client, allowAnonymous: true })),
     })
     await page.getByRole('button', { name: 'Release', exact: true }).click()
     await confirm(page, 'Release')
@@ -62,7 +62,7 @@ describeShop('the dashboard', { hasWorkers: false }, ({ shop, open }) => {
   ])('lets another origin neither read nor act%s', async (_, isCorsOpen) => {
     const { client } = shop()
     const lock = await holdLock(client, 'conclave')
-    const dashboard = createDashboard({ client })
+    const dashboard = createDashboard({ client, allowAnonymous: true })
     const statuses: number[] = []
     const listener: RequestListener = (request, response) => {
       if (isCorsOpen)

@@ -36,7 +36,7 @@ function declare({ shop, open }: ShopBed): void {
     const root = connectAs({ username: 'root', password: 'root-pw' })
     cleanups.push(() => root.auth.disable())
     const url = await listen(
-      createDashboard({ client: connectAs(false), login: connectAs, prefix }),
+      createDashboard({ client: connectAs(false), login: connectAs, allowAnonymous: true, prefix }),
     )
     return { root, url, lock: await holdLock(root, prefix) }
   }

@@ -7,5 +7,5 @@ import type { DashboardOptions } from '../../dashboard/index.js'
 export type ServedDashboard = ListeningDashboard
 
 export function serveDashboard(options: DashboardOptions): Promise<ServedDashboard> {
-  return listenDashboard(options, { host: '127.0.0.1', port: 0 })
+  return listenDashboard({ allowAnonymous: true, ...options }, { host: '127.0.0.1', port: 0 })
 }

@@ -52,7 +52,7 @@ const { connect } = require('conclave')
 const { createDashboard } = require('conclave/dashboard')
 
 const client = connect({ endpoints: process.argv[2] })
-const server = require('node:http').createServer(createDashboard({ client }))
+const server = require('node:http').createServer(createDashboard({ client, allowAnonymous: true }))
 server.listen(0, '127.0.0.1', async () => {
   const url = 'http://127.0.0.1:' + server.address().port
   for (const path of ['/', '/api/locks'])

@@ -10,8 +10,8 @@ export async function startLocalDashboard(
 ): Promise<ListeningDashboard> {
   const connectAs = (auth: Credentials | false) => connect({ endpoints, auth, env: {} })
   const client = connectAs(false)
-  const listen = (port: number) =>
-    listenDashboard({ client, login: connectAs }, { host: '127.0.0.1', port }, true)
+  const options = { client, login: connectAs, allowAnonymous: true }
+  const listen = (port: number) => listenDashboard(options, { host: '127.0.0.1', port }, true)
   const { url, stop } = await listen(port).catch(() => listen(0))
   return { url, stop: () => stop().finally(() => client.close()) }
 }

@@ -39,20 +39,20 @@ export async function uiCommand(context: CliContext, words: readonly string[], f
     // The address is checked, and then used, because a name may resolve to another one next time.
     const { address } = await lookup(host)
     const isExposed = !/^(127\.|::1$|::ffff:127\.)/.test(address)
-    const requireLogin = isExposed && !flags.allowAnonymous
-    if (requireLogin) await checkAuthEnabled(client, host)
+    const allowAnonymous = !isExposed || flags.allowAnonymous === true
+    if (!allowAnonymous) await checkAuthEnabled(client, host)
     const interrupted = createInterruptSignal(finished.signal)
     const dashboard = await listenDashboard(
       {
         client,
         login: connectAs,
-        requireLogin,
+        allowAnonymous,
         readOnly: flags.readOnly,
         prefix: flags.prefix,
         hosts: [...(flags.allowHost ?? []), ...(isIP(host) ? [] : [host])],
       },
       { host: address, port },
-      options.cert === undefined && !requireLogin,
+      options.cert === undefined && allowAnonymous,
     )
     if (isExposed)
       context.printError([
