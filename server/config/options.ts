@@ -571,7 +571,7 @@ export const OPTIONS = {
   /** Additional URLs that serve only metrics and health checks. Default: none. */
   listenMetricsUrls: urls([], 'Additional URLs for metrics and health checks'),
   /**
-   * Whether to serve the API as JSON over HTTP, which also lets web pages call it; see `cors`.
+   * Whether to serve the API as JSON over HTTP.
    * Default false. The flag of `conclave server` is on by default, as in etcd.
    */
   enableGrpcGateway: bool(false, 'Serve the API as JSON over HTTP', {
@@ -579,14 +579,15 @@ export const OPTIONS = {
     defaultText: 'true',
   }),
   /**
-   * Origins from which browsers may send requests. Empty or `['*']` (default) allows all.
+   * Origins of the web pages that may send requests, such as `https://ops.example.com`. `['*']`
+   * admits all pages. Default: none.
    *
    * `*` is not enough for admin paths such as profiles, or for a login by client certificate or
    * cookie. List such a page's origin by name.
    */
   cors: list(
-    ['*'],
-    'Origins from which browsers may send requests; admin paths and logins by certificate or cookie need the origin by name',
+    [],
+    'Origins of the web pages that may send requests, or * for all; admin paths and logins by certificate or cookie need the origin by name',
     { placeholder: 'origins' },
   ),
   /** Host names that HTTP requests without TLS may name. Empty or `['*']` (default) allows all. */

@@ -1,14 +1,16 @@
 /** Combines the HTTP endpoints of a member. */
 
 import type { ServiceTable } from '../../client/host/calls/service.js'
+import { parseMemberUrl } from '../config/urls.js'
 import type { Host } from '../host/host.js'
 import type { HttpHandler } from '../host/network/http.js'
 import type { Member } from '../member/member.js'
 import type { MetricFamily } from '../metrics/family.js'
-import { withAccessControl } from './access.js'
+import { withHostCheck } from './host-whitelist.js'
 import { createMonitoringRoutes } from './monitoring/routes.js'
 import { JSON_HEADERS, send } from './responses.js'
 import { createRouter, type HttpRoute } from './router.js'
+import { withOriginCheck } from './web-pages.js'
 
 /** The handler of each kind of listener. */
 export interface HttpHandlers {
@@ -33,15 +35,22 @@ export function createHttpHandlers(
   collectMetrics: () => MetricFamily[],
 ): HttpHandlers {
   const { config } = member
-  const toHandler = (routes: readonly HttpRoute[]) =>
-    withAccessControl(createRouter(routes, host.log), config, host.log)
+  const { cors, hostWhitelist, advertiseClientUrls } = config
+  const advertised = advertiseClientUrls
+    .map(parseMemberUrl)
+    .flatMap((url) => ('host' in url ? url.host : []))
+  const ownNames = [...advertised, ...hostWhitelist]
+  const toHandler = (routes: readonly HttpRoute[]) => {
+    const handle = withOriginCheck(createRouter(routes, host.log), { cors, ownNames })
+    return withHostCheck(handle, hostWhitelist, host.log)
+  }
   const { client, metrics } = createMonitoringRoutes(member, host, collectMetrics)
   const gateway = config.enableGrpcGateway ? createGatewayRoutes(member, host, services) : []
   const v2 = config.enableV2 ? createV2Routes(member, host, services) : []
   return {
     client: toHandler([...client, ...gateway, ...v2]),
     metrics: toHandler(metrics),
-    peer: createRouter(createPeerRoutes(member, client), host.log),
+    peer: withOriginCheck(createRouter(createPeerRoutes(member, client), host.log)),
   }
 }
 
@@ -68,7 +77,7 @@ function createLazyRoutes(paths: string[], load: () => Promise<HttpRoute['handle
   return paths.map((path) => ({ path, handle }))
 }
 
-/** Creates `/members` and `/version` for the peer port. As in etcd, only TLS restricts access. */
+/** Creates `/members` and `/version` for the peer port. As in etcd, they need no user. */
 function createPeerRoutes(member: Member, clientRoutes: readonly HttpRoute[]): HttpRoute[] {
   const members: HttpRoute = {
     path: '/members',

@@ -156,6 +156,8 @@ describe('grpc-proxy', () => {
     expect(stdout.match(/127[\d.:]+/g)?.sort()).toEqual([url, second.url].sort())
     expect(await (await fetch(`http://${url}/metrics`)).text()).toContain('MemberList"} 1')
     expect(await (await fetch(`http://${url}/health`)).text()).toBe('{"health":"true","reason":""}')
+    const origin = 'https://news.example'
+    expect((await fetch(`http://${url}/metrics`, { headers: { origin } })).status).toBe(403)
     await member.server.stop()
     expect((await fetch(`http://${url}/health`)).status).toBe(503)
   })

@@ -7,9 +7,10 @@ import { Maintenance } from '../../client/wire/methods.js'
 import { createDashboard } from '../../dashboard/index.js'
 import { Coordinator } from '../../recipes/index.js'
 import type { Report } from '../../recipes/inspect/checks/report.js'
+import { listen } from '../support/dashboard/listen.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { run, startMember } from '../support/processes/tool-commands.js'
-import { call, listen } from './call.js'
+import { call } from './call.js'
 
 async function start(advertisedUrl?: string) {
   const member = await startMember(advertisedUrl ? { advertiseClientUrls: [advertisedUrl] } : {})

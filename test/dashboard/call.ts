@@ -1,18 +1,10 @@
-/** Sends requests to a dashboard without a browser, and runs servers for a test. */
+/** Sends requests to a dashboard without a browser. */
 
 import { once } from 'node:events'
-import {
-  createServer,
-  type IncomingMessage,
-  type OutgoingHttpHeaders,
-  type RequestListener,
-  request,
-} from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import type { Client } from '../../client/index.js'
 import { SESSION_HEADER } from '../../dashboard/api/protocol.js'
-import { cleanups } from '../support/cleanups.js'
 
 /** A request. It is a POST if it has a body, which is sent as JSON unless it is a string. */
 export interface CallOptions {
@@ -36,14 +28,6 @@ export async function call(url: string, { body, token = 'none', ...options }: Ca
   const isJson = headers['content-type'] === 'application/json'
   const json: { data?: unknown; message?: string } = isJson ? JSON.parse(content) : {}
   return { status, headers, content, ...json }
-}
-
-/** Listens on a free loopback port until the end of the test. The URL ends with `/`. */
-export async function listen(listener: RequestListener): Promise<string> {
-  const server = createServer(listener).listen(0, '127.0.0.1')
-  cleanups.push(() => server.close().closeAllConnections())
-  await once(server, 'listening')
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
 }
 
 /** Adds `root` and users with one permission each, whose passwords are their names plus `-pw`. */

@@ -8,12 +8,13 @@ import { join } from 'node:path'
 import { describe, expect, jest, test } from '@jest/globals'
 import { startLocalDashboard } from '../../cli/members/up/local-dashboard.js'
 import { cleanups } from '../support/cleanups.js'
+import { listen } from '../support/dashboard/listen.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
 import { connectTo, run, start, startMember } from '../support/processes/tool-commands.js'
 import { clientFiles, describeTls } from '../support/tools/tls-setup.js'
-import { addUsers, call, listen } from './call.js'
+import { addUsers, call } from './call.js'
 
 jest.setTimeout(90_000)
 

@@ -8,9 +8,10 @@ import { ACTIONS, QUERIES } from '../../dashboard/api/table.js'
 import { createDashboard, type DashboardOptions } from '../../dashboard/index.js'
 import { Queue } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
+import { listen } from '../support/dashboard/listen.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { connectTo, startMember } from '../support/processes/tool-commands.js'
-import { addUsers, call, listen } from './call.js'
+import { addUsers, call } from './call.js'
 
 const ROOT = { username: 'root', password: 'root-pw' }
 

@@ -8,7 +8,7 @@ import { SESSION_HEADER } from '../../dashboard/api/protocol.js'
 import { createDashboard, type Dashboard } from '../../dashboard/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, waitForView } from '../support/dashboard/browser.js'
-import { listen } from './call.js'
+import { listen } from '../support/dashboard/listen.js'
 import { holdLock } from './hold-lock.js'
 import { describeShop } from './use-shop.js'
 

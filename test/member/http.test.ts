@@ -1,7 +1,9 @@
 /** HTTP/1 requests to a member's client port. */
 
+import { once } from 'node:events'
+import { get } from 'node:http'
 import { connect } from 'node:net'
-import { afterEach, expect, test } from '@jest/globals'
+import { afterEach, describe, expect, test } from '@jest/globals'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
@@ -116,4 +118,67 @@ test('a client that half-closes gets its response, but does not stay in line for
   const body = JSON.stringify({ name: 'YQ==', lease: 1 })
   expect((await fetch(`${url}/v3/lock/lock`, { method: 'POST', body })).status).toBe(200)
   expect(await post('lock/lock', { name: 'YQ==', lease: 2 })).toContain('HTTP/1.1 499')
+})
+
+describe('web pages', () => {
+  const PAGE = 'https://news.example'
+  const REBOUND = 'news.example:2379'
+  const BROWSER = { 'user-agent': 'Mozilla/5.0', 'accept-language': 'en' }
+  const PAGES: Record<string, string>[] = [
+    { origin: PAGE },
+    { origin: 'null' },
+    { origin: 'http://127.0.0.1:1' },
+    { 'sec-fetch-site': 'cross-site' },
+    { 'sec-fetch-site': 'same-site' },
+    { host: REBOUND, origin: `http://${REBOUND}` },
+    { host: REBOUND, 'user-agent': 'Mozilla/5.0' },
+    { host: REBOUND, 'user-agent': 'curl/8', 'accept-language': '' },
+    { host: REBOUND, 'sec-fetch-mode': 'cors', 'sec-fetch-site': 'same-origin' },
+    { host: '127.0.0.1.news.example', ...BROWSER },
+    { host: 'localhost.news.example', ...BROWSER },
+  ]
+
+  /** Starts a member, and returns a function that gets a path from each of its listeners. */
+  async function startListeners(options: ServerOptions = {}) {
+    const { url } = await start(1, {
+      listenMetricsUrls: ['http://127.0.0.1:0'],
+      advertiseClientUrls: ['http://member.example:2379'],
+      enableV2: true,
+      ...options,
+    })
+    await server!.ready()
+    const { metricsUrls, peerUrls } = server!
+    const urls = [`${url}/v2/keys/`, `${metricsUrls[0]}/metrics`, `${peerUrls[0]}/members`]
+    const getStatus = async (url: string, headers: Record<string, string>) => {
+      const [response] = await once(get(url, { headers, agent: false }), 'response')
+      return response.resume().statusCode
+    }
+    return async (headers: Record<string, string>) => ({
+      headers,
+      statuses: await Promise.all(urls.map((url) => getStatus(url, headers))),
+    })
+  }
+
+  test('are refused by every listener, and programs are served under any name', async () => {
+    const send = await startListeners()
+    for (const headers of PAGES)
+      expect(await send(headers)).toEqual({ headers, statuses: [403, 403, 403] })
+    const others: typeof PAGES = [
+      { host: REBOUND, 'user-agent': 'curl/8' },
+      { host: REBOUND, 'user-agent': 'node', 'accept-language': '*', 'sec-fetch-mode': 'cors' },
+      { host: 'localhost:1', origin: 'http://localhost:1' },
+      { host: '[::1]:1', ...BROWSER },
+      { 'sec-fetch-site': 'none', ...BROWSER },
+    ]
+    for (const headers of others)
+      expect(await send(headers)).toEqual({ headers, statuses: [200, 200, 200] })
+    expect((await send({ host: 'member.example', ...BROWSER })).statuses).toEqual([200, 200, 403])
+  })
+
+  test('are admitted by cors, but not to the peer port', async () => {
+    const send = await startListeners({ cors: [PAGE, `http://${REBOUND}`] })
+    expect((await send({ origin: PAGE })).statuses).toEqual([200, 200, 403])
+    expect((await send({ host: REBOUND, ...BROWSER })).statuses).toEqual([200, 200, 403])
+    expect((await send({ origin: `${PAGE}:1` })).statuses).toEqual([403, 403, 403])
+  })
 })

@@ -43,7 +43,7 @@ test('only root changes the log level, and only to a known one', async () => {
 })
 
 test('profiles are refused to web pages, and to all users but root', async () => {
-  const { url, channel } = await start({ enablePprof: true })
+  const { url, channel } = await start({ enablePprof: true, cors: ['*'] })
   const [heap, profile] = [`${url}/debug/pprof/heap`, `${url}/debug/pprof/profile?seconds=`]
   expect(await getStatus(heap, { headers: { origin: 'https://example.com' } })).toBe(403)
   for (const seconds of ['0', '301', 'ten']) expect(await getStatus(profile + seconds)).toBe(400)

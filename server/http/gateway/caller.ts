@@ -2,7 +2,7 @@
 
 import type { CallContext } from '../../../client/host/calls/service.js'
 import type { HttpRequest } from '../../host/network/http.js'
-import { hasTrustedOrigin } from '../access.js'
+import { hasTrustedOrigin } from '../web-pages.js'
 
 const METADATA_PREFIX = 'grpc-metadata-'
 

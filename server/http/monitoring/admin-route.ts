@@ -6,9 +6,9 @@ import { authorizeRead } from '../../api/authorize-read.js'
 import { findUsername } from '../../api/metering/audit-calls.js'
 import type { Member } from '../../member/member.js'
 import { ADMIN } from '../../state/auth/effects.js'
-import { hasTrustedOrigin } from '../access.js'
 import { sendError } from '../responses.js'
 import type { HttpExchange, HttpRoute } from '../router.js'
+import { hasTrustedOrigin } from '../web-pages.js'
 
 const HTTP_STATUSES: Partial<Record<Status, number>> = {
   [Status.INVALID_ARGUMENT]: 400,
@@ -51,7 +51,7 @@ export function createAdminRoute(member: Member, route: Required<HttpRoute>): Ht
   return { ...route, handle }
 }
 
-/** By default, `--cors` would let any page in the operator's browser read a heap snapshot. */
+/** `--cors=*` must not let every page in the operator's browser read a heap snapshot. */
 function assertNotCrossSite({ config }: Member, { request }: HttpExchange): void {
   const { origin, 'sec-fetch-site': site } = request.headers
   if (origin === undefined ? site !== 'cross-site' : hasTrustedOrigin(request, config.cors)) return

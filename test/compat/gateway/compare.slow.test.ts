@@ -67,6 +67,10 @@ async function compare(path: string, body = '{}', comparison: Comparison = {}): 
         ),
       ),
   )
+  // By default, only etcd admits web pages.
+  const etcdHeaders = responses[1]?.headers ?? {}
+  for (const name of Object.keys(etcdHeaders))
+    if (name.startsWith('access-control-')) delete etcdHeaders[name]
   const [ours, theirs] = responses.map(({ status, body, headers }) => ({
     path,
     status,

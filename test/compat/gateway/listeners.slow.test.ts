@@ -132,7 +132,7 @@ describeTls(
         return [status, headers['access-control-allow-origin']]
       }
       expect(await send('OPTIONS', listed)).toEqual([200, listed])
-      expect(await send('OPTIONS', OTHER_ORIGIN)).toEqual([200, undefined])
+      expect(await send('OPTIONS', OTHER_ORIGIN)).toEqual([403, undefined])
       expect(await send('POST', OTHER_ORIGIN)).toEqual([403, undefined])
       await expect(openWebSocket(`${url}/v3/watch`, [], { origin: OTHER_ORIGIN })).rejects.toThrow(
         '403',
@@ -157,7 +157,7 @@ describeTls(
     })
 
     test('takes the token of a WebSocket from a header, the subprotocol or a cookie', async () => {
-      const { url } = await startGateway({ listenClientUrls: [HTTP], bcryptCost: 4 })
+      const { url } = await startGateway({ listenClientUrls: [HTTP], bcryptCost: 4, cors: ['*'] })
       const token = await enableAuth(url)
       const watch = async (protocols: string[], headers = {}) => {
         const { socket, next } = await openWebSocket(`${url}/v3/watch`, protocols, { headers })
@@ -184,6 +184,7 @@ describeTls(
           trustedCaFile: certificates.ca.certFile,
           clientCertAuth: true,
           bcryptCost: 4,
+          cors: ['*'],
         })
         await enableAuth(url)
         const put = ({ certFile, keyFile }: typeof root, ...args: string[]) =>

@@ -144,7 +144,7 @@ describeWithTools(GENERATOR, 'the site', () => {
     const read = (entryPoint: string, name: string) => readText(findApiPage(entryPoint, name))
     expect(read('conclave', 'connect')).toMatch(/connect\(options\?: \w+\): Client/)
     expect(read('conclave/server', 'ServerOptions')).toMatch(
-      /cors\?: readonly string\[\]\s*Origins from which/,
+      /cors\?: readonly string\[\]\s*Origins of the web pages/,
     )
     const options = read('conclave/recipes', 'EjectionOptions')
     expect(options).toMatch(/Default: [\d,]+/)

@@ -26,8 +26,9 @@ export interface Tab {
   readonly problems: string[]
 }
 
-export function launchBrowser(): Promise<Browser> {
-  const args = ['--disable-gpu', '--disable-quic', '--disable-background-networking']
+/** Starts Chromium, with further flags. */
+export function launchBrowser(...flags: string[]): Promise<Browser> {
+  const args = ['--disable-gpu', '--disable-quic', '--disable-background-networking', ...flags]
   // Tests emit SIGINT to end a command that runs in their process.
   return chromium.launch({ executablePath: CHROMIUM!, args, handleSIGINT: false })
 }
