@@ -18,8 +18,10 @@ import { checkOptions, checkRequestOptions } from '../kv/request-checks.js'
 import { type Header, toHeader } from '../kv/requests.js'
 import { SERVICE_NAMES, SNAPSHOT_NAMES } from '../options/names.js'
 import type { RequestOptions } from '../options/request-options.js'
+import type { RevisionAtResponse } from '../wire/generated/history.js'
 import { AlarmAction, AlarmType, DowngradeAction } from '../wire/generated/rpc.js'
 import { History, Maintenance } from '../wire/methods.js'
+import { askHistory } from './ask-history.js'
 import { toMemberId } from './cluster.js'
 import { EndpointProbe } from './endpoint-probe.js'
 import { findConclaveVersion, sumMetrics } from './member-metrics.js'
@@ -268,19 +270,19 @@ export class MaintenanceClient {
   }
 
   /**
-   * Returns when revisions were written, in milliseconds since 1970 on the clock of the member in
-   * use. Recent times are usually accurate to about a second, old ones to about 1% of their age.
+   * Returns when revisions were written, in milliseconds since 1970 on the clock of a member.
+   * Recent times are usually accurate to about a second, old ones to about 1% of their age.
    *
    * With the default election timeout, the error is at most about 4 s or 2% of the age. A member
    * has no times for restored revisions, for its last 5 s before a crash, or for times that lay in
-   * the future after its clock was set back. Another member may have them.
+   * the future after its clock was set back. The client then asks its other endpoints.
    *
    * @example
    * const { revision } = await client.kv.put('color', 'green')
    * const [writtenAtMs] = await client.maintenance.revisionTimes([revision])
    *
-   * @returns one time for each revision. It is undefined if the member was down or behind when the
-   *   revision was written, and always on etcd and on members that do not record times.
+   * @returns one time for each revision. It is undefined if no member that responds has a record
+   *   of it, and always on etcd and on members that do not record times.
    */
   async revisionTimes(
     revisions: readonly number[],
@@ -293,7 +295,15 @@ export class MaintenanceClient {
     try {
       for (let at = 0; at < revisions.length; at += REVISIONS_PER_CALL) {
         const request = { revisions: revisions.slice(at, at + REVISIONS_PER_CALL) }
-        const { timesMs } = await this.#calls.call(History.revisionTimes, request, 'read', options)
+        const { timesMs } = await askHistory(this.#connection, this.#calls, options, {
+          method: History.revisionTimes,
+          request,
+          isComplete: (known) => !known.timesMs.includes(0),
+          merge: (known, other) => ({
+            ...known,
+            timesMs: known.timesMs.map((timeMs, i) => timeMs || (other.timesMs[i] ?? 0)),
+          }),
+        })
         for (const timeMs of timesMs) times.push(timeMs === 0 ? undefined : timeMs)
       }
     } catch (error) {
@@ -307,15 +317,24 @@ export class MaintenanceClient {
    * revision may have been compacted since.
    *
    * @param timeMs milliseconds since 1970.
-   * @returns undefined before the member's records begin, and while it was down or behind.
+   * @returns undefined if no member that responds has a record of that time.
    * @throws {ConclaveError} `unimplemented` on etcd and on members that do not record times.
    */
   async revisionAt(timeMs: number, options: RequestOptions = {}): Promise<number | undefined> {
     checkRequestOptions(options, 'maintenance.revisionAt()')
     checkNotNegative(timeMs, 'timeMs')
-    const request = { timeMs: Math.min(Math.floor(timeMs), Number.MAX_SAFE_INTEGER) }
-    const { revision } = await this.#calls.call(History.revisionAt, request, 'read', options)
+    const { revision } = await this.readHistoryAt(timeMs, options)
     return revision === 0 ? undefined : revision
+  }
+
+  /** @internal Like {@link revisionAt}, but also returns how far back the history reaches. */
+  readHistoryAt(timeMs: number, options: RequestOptions): Promise<RevisionAtResponse> {
+    return askHistory(this.#connection, this.#calls, options, {
+      method: History.revisionAt,
+      request: { timeMs: Math.min(Math.floor(timeMs), Number.MAX_SAFE_INTEGER) },
+      isComplete: (known) => known.revision > 0,
+      merge: (known, other) => (other.revision > 0 ? other : known),
+    })
   }
 
   /**

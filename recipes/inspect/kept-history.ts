@@ -1,7 +1,7 @@
 /** Finds how far back a cluster can be read, and the revision that was current at a time. */
 
 import { type Client, ConclaveError, type RequestOptions } from '../../client/index.js'
-import { formatDate, History } from '../../client/internal.js'
+import { formatDate } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 
 /** The revisions that can be read. */
@@ -19,7 +19,8 @@ export async function readKeptHistory(
   request: RequestOptions,
 ): Promise<KeptHistory> {
   try {
-    const { header, compactRevision, earliestMs } = await ask(client, client.clock.wall(), request)
+    const history = await client.maintenance.readHistoryAt(client.clock.wall(), request)
+    const { header, compactRevision, earliestMs } = history
     const firstRevision = Math.max(1, compactRevision)
     return { firstRevision, revision: header!.revision, earliestMs: earliestMs || undefined }
   } catch (error) {
@@ -67,31 +68,22 @@ export async function findRevisionAt(
 ): Promise<number> {
   const fail = (code: 'compacted' | 'unimplemented', reason: string) =>
     new ConclaveError(code, `Cannot read as of ${formatDate(timeMs)}: ${reason}.`)
-  const { revision, compactRevision, earliestMs } = await ask(client, timeMs, request).catch(
-    (error: unknown) => {
+  const { revision, compactRevision, earliestMs } = await client.maintenance
+    .readHistoryAt(timeMs, request)
+    .catch((error: unknown) => {
       if (!hasCode(error, 'unimplemented')) throw error
       throw fail(
         'unimplemented',
         'this server does not record the times of revisions. Use a revision',
       )
-    },
-  )
+    })
   if (revision > 0 && revision >= compactRevision) return revision
   const begins = earliestMs === 0 ? '' : `; it goes back to ${formatDate(earliestMs + 999)}`
   if (revision > 0)
     throw fail('compacted', `the history is compacted up to revision ${compactRevision}${begins}`)
-  if (timeMs < earliestMs)
-    throw fail('compacted', `the member's history does not reach that far${begins}`)
+  if (timeMs < earliestMs) throw fail('compacted', `the history does not reach that far${begins}`)
   throw fail(
     'compacted',
-    'the member was down or behind at that time. Try another endpoint, or another time',
-  )
-}
-
-function ask(client: Client, timeMs: number, request: RequestOptions) {
-  return client.rpc(
-    History.revisionAt,
-    { timeMs: Math.floor(timeMs) },
-    { ...request, intent: 'read' },
+    'each member that responded was down or behind at that time. Pass the endpoints of all members, or another time',
   )
 }

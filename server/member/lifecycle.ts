@@ -108,7 +108,7 @@ export class Lifecycle {
     this.#stopError = error
     this.#tick?.cancel()
     components.raft.stop(!this.#isAbandoned)
-    if (!this.#isAbandoned) components.revisionSampler.stop()
+    if (!this.#isAbandoned) components.revisionSampler.sample()
     components.logCompactor.stop()
     components.autoCompaction.stop()
     components.spaceManager.stop()

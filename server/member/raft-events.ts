@@ -73,7 +73,7 @@ export class MemberRaftEvents implements RaftEvents {
       reconfiguration.onApplied()
     }
     logCompactor.onApplied(entry.index, entry.data.length)
-    this.#components.revisionSampler.onApplied(entry.index)
+    this.#components.revisionSampler.onApplied(entry)
     leaderTracker.onApplied(entry.term)
     proposals.onApplied(entry.term)
     if (applied === undefined) return
@@ -97,6 +97,7 @@ export class MemberRaftEvents implements RaftEvents {
   onLeadershipChanged(): void {
     const { leaderTracker, pipelines, reads, publisher } = this.#components
     this.#components.monitor.onLeader(this.#components.raft.status.leader)
+    this.#components.revisionSampler.onLeadershipChanged()
     if (!leaderTracker.updateLeader()) return
     pipelines.onLeaderKnown()
     this.onTransferAborted()

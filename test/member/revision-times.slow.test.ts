@@ -19,10 +19,14 @@ afterEach(async () => {
   sim = undefined
 })
 
-async function ask<T>(machine: MemberMachine, call: (client: Client) => Promise<T>): Promise<T> {
+async function ask<T>(
+  machines: MemberMachine | MemberMachine[],
+  call: (client: Client) => Promise<T>,
+): Promise<T> {
   const { clock, network } = sim!
+  const endpoints = [machines].flat().map(({ clientUrl }) => clientUrl)
   const transport = network.createView('client')
-  const client = connect({ endpoints: [machine.clientUrl], transport, clock, log: silentLog })
+  const client = connect({ endpoints, transport, clock, log: silentLog })
   return sim!.runUntilSettled(call(client).finally(() => client.close()))
 }
 
@@ -83,6 +87,31 @@ test.each([
   const at = (timeMs: number) => ask(member, (client) => client.maintenance.revisionAt(timeMs))
   expect(await at(missed[1]!.atMs)).toBeUndefined()
   expect(await at(after.atMs - 500)).toBe(missed[2]!.revision)
+})
+
+test('the client asks its other endpoints for what a member has missed, although one hangs', async () => {
+  sim = await ClusterSimulation.start(5)
+  const leader = await sim.leader()
+  const [member, hanging] = sim.machines.filter((machine) => machine !== leader)
+  const before = await write(leader)
+  await sim.kill(member!)
+  const missed = await write(leader)
+  await sim.boot(member!)
+  await write(leader)
+  hanging!.clock!.pause()
+  const [revision, flag, times] = await ask([member!, hanging!, leader], async (client) => {
+    const { header } = await client.maintenance.status()
+    expect(header.memberId).toBe(member!.member!.id)
+    return Promise.all([
+      client.maintenance.revisionAt(missed.atMs + 3_000),
+      resolveAtFlag(client, new Date(missed.atMs + 3_000).toISOString()),
+      client.maintenance.revisionTimes([before.revision, missed.revision, 1]),
+    ])
+  })
+  hanging!.clock!.resume()
+  expect([revision, flag]).toEqual([missed.revision, missed.revision])
+  const near = ({ atMs }: typeof missed) => expect.closeTo(atMs, -3)
+  expect(times).toEqual([near(before), near(missed), undefined])
 })
 
 test('--at finds the revision of a time, or says where the history ends', async () => {

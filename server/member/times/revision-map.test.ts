@@ -37,3 +37,9 @@ test('when the clock is set back, the samples that now lie in the future become 
   map.add(4, 4, 20_000)
   expect([2, 3, 4].map((each) => map.timeOf(each))).toEqual([10_000, undefined, 20_000])
 })
+
+test('a stored claim of 0.6 that nothing was written while the member was down is dropped', () => {
+  const span = (first: number, last: number, ms: number) => ({ first, last, fromMs: ms, toMs: ms })
+  const map = new RevisionMap([span(2, 2, 10_000), span(3, 2, 50_000), span(9, 8, 50_100)])
+  expect([30_000, 60_000].map((timeMs) => map.revisionAt(timeMs, 8))).toEqual([undefined, 8])
+})

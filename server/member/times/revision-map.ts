@@ -2,7 +2,7 @@
 
 /**
  * The revisions `first` to `last` were written from `fromMs` to `toMs`. If `last` is `first - 1`,
- * the span only says that `last` was current at that time.
+ * the span is empty, and only says that `last` had been written by that time.
  */
 export interface Span {
   readonly first: number
@@ -29,10 +29,14 @@ export class RevisionMap {
   /** Position of the first span that has changed since {@link takeChanges}. */
   #changedFrom = Number.POSITIVE_INFINITY
 
-  /** @param stored spans in order; one that contradicts its predecessor is left out. */
+  /**
+   * @param stored spans in order. One that contradicts its predecessor is left out, and so is an
+   *   empty one that repeats its revision: 0.6 stored those for times at which it was down.
+   */
   constructor(stored: readonly Span[] = []) {
     for (const span of stored) {
       const previous = this.#spans.at(-1)
+      if (span.last === previous?.last) continue
       if (previous === undefined || (span.first > previous.last && span.fromMs >= previous.toMs))
         this.#spans.push(span)
     }
@@ -46,8 +50,10 @@ export class RevisionMap {
   /** Records that the revisions `first` to `last` have just been written; see {@link Span}. */
   add(first: number, last: number, nowMs: number): void {
     // After the clock was set back, or the store has lost revisions, the newest spans are wrong.
+    // An empty span is of use only directly before the next revision.
     const kept = this.#spans.findLastIndex(
-      (span) => span.last < first && span.toMs <= nowMs + SPAN_MS,
+      (span) =>
+        (isEmpty(span) ? span.first === first : span.last < first) && span.toMs <= nowMs + SPAN_MS,
     )
     this.#spans.length = kept + 1
     const previous = this.#spans.at(-1)
@@ -76,7 +82,7 @@ export class RevisionMap {
     if (timeMs < toMs)
       return first + Math.floor(((timeMs - fromMs) * (last - first)) / (toMs - fromMs))
     const following = this.#spans[next]?.first ?? currentRevision + 1
-    return timeMs === toMs || following === last + 1 ? last : undefined
+    return (timeMs === toMs && !isEmpty(span)) || following === last + 1 ? last : undefined
   }
 
   /** Returns the earliest time at which `revision` or a later one is known to have been current. */

@@ -1,17 +1,27 @@
 /**
- * Notes on each heartbeat tick which revisions are new. Log entries have no times, so a member knows
- * the time of a revision only if it applied the entry soon after its commit. It leaves out what it
- * replays at a start, receives in a snapshot, or catches up on after a silence or a backlog.
+ * Notes on each heartbeat tick which revisions are new. Log entries have no times, so a member dates
+ * a revision only if it saw shortly before that the entry was not committed yet. It leaves out all
+ * others, such as those that it replays at a start, receives in a snapshot, or catches up on.
  */
 
 import type { Clock } from '../../../client/host/clock.js'
-import { type Message, MessageType } from '../../../client/wire/generated/raft.js'
+import { type Entry, type Message, MessageType } from '../../../client/wire/generated/raft.js'
 import type { RaftDriver } from '../raft-driver.js'
 import { RevisionMap } from './revision-map.js'
 import type { RevisionMapFile } from './revision-map-file.js'
 
 /** A crash loses the samples of up to this many milliseconds. */
 const SAVE_INTERVAL_MS = 5_000
+
+/** Shortest time between two {@link LeaderCommit}s of a term, which bounds their number. */
+const COMMIT_INTERVAL_MS = 50
+
+/** The leader of `term` had committed no entry beyond `index` at the monotonic time `atMs`. */
+interface LeaderCommit {
+  readonly term: number
+  readonly index: number
+  readonly atMs: number
+}
 
 /** Options for {@link RevisionSampler}. */
 export interface RevisionSamplerOptions {
@@ -29,23 +39,20 @@ export class RevisionSampler {
   readonly #options: RevisionSamplerOptions
   /** Longest silence or backlog after which times are still recorded. It covers an election. */
   readonly #delayMaxMs: number
+  /** The end of the log at the start. Until it is applied, the map may be ahead of the store. */
+  readonly #replayIndex: number
   /** The revisions up to this one have been recorded or left out. */
   #revision: number
-  /** The entries up to this log index may be old. */
-  #oldIndex: number
-  /** The highest commit index that a leader has sent. It may be beyond this member's log. */
-  #leaderCommit = 0
+  /** Those of the last `#delayMaxMs`, oldest first. */
+  #commits: LeaderCommit[] = []
   #hasHeardLeader = false
   // The following times are monotonic.
+  /** The entries since the last sample were committed after this time. Undefined without any. */
+  #committedAfterMs: number | undefined
   #heardAtMs: number | undefined
-  /** Until then, entries that arrive already committed were missed before the start. */
-  #startingUntilMs = Number.POSITIVE_INFINITY
   /** Until then, all messages may have waited in a buffer during a silence. */
   #recoveringUntilMs = Number.NEGATIVE_INFINITY
-  /** A commit index that this member has yet to apply, and when it learned of it. */
-  #target = { index: 0, atMs: 0 }
-  /** Wall time of the last sample, if the member was up to date then. */
-  #currentAtMs: number | undefined
+  #sampledAtMs: number
   #savedAtMs: number
 
   constructor(options: RevisionSamplerOptions) {
@@ -53,33 +60,42 @@ export class RevisionSampler {
     this.map = options.file?.map ?? new RevisionMap()
     this.#delayMaxMs = 1_000 + 2 * options.electionTimeoutMs
     this.#revision = options.revision()
-    this.#oldIndex = options.raft.status.lastIndex
+    this.#replayIndex = options.raft.status.lastIndex
     this.#savedAtMs = options.clock.now()
+    this.#sampledAtMs = this.#savedAtMs
   }
 
   /** Notes what messages from a peer say about the leader's progress. */
   onReceived(messages: readonly Message[]): void {
-    for (const { type, commit, index } of messages) {
-      if (type !== MessageType.APPEND && type !== MessageType.HEARTBEAT) continue
-      this.#hasHeardLeader = true
-      if (commit > this.#leaderCommit) this.#leaderCommit = commit
-      if (type !== MessageType.APPEND || commit <= index) continue
-      if (this.#options.clock.now() < this.#startingUntilMs) this.#markOld(commit)
+    for (const { type, term, commit } of messages) {
+      // A heartbeat does not show whether this member is behind: its commit index is capped at
+      // the end of this member's log.
+      if (type === MessageType.APPEND) this.#addCommit(term, commit)
+      if (type === MessageType.APPEND || type === MessageType.HEARTBEAT) this.#hasHeardLeader = true
     }
   }
 
-  /** Leaves out the revision of an entry that may be old. */
-  onApplied(index: number): void {
-    if (index <= this.#oldIndex) this.skip()
+  /** Lets a new leader date its first entries, which no silence before its election can delay. */
+  onLeadershipChanged(): void {
+    const { role, term, commit } = this.#options.raft.status
+    if (role !== 'leader') return
+    this.#heardAtMs = this.#sampledAtMs
+    this.#recoveringUntilMs = Number.NEGATIVE_INFINITY
+    this.#addCommit(term, commit)
+  }
+
+  /** Leaves out the revision of an entry that may have been committed long ago. */
+  onApplied({ term, index }: Entry): void {
+    // The commit index of a later leader proves nothing: it may lag behind that of an earlier one.
+    this.#committedAfterMs ??= this.#commits.findLast(
+      (commit) => commit.term === term && commit.index < index,
+    )?.atMs
+    if (this.#committedAfterMs === undefined) this.skip()
   }
 
   /** Leaves out all revisions since the last sample. */
   skip(): void {
-    const revision = this.#options.revision()
-    if (revision === this.#revision) return
-    // Keeps the knowledge that nothing was written up to the last sample.
-    this.#markIdle()
-    this.#revision = revision
+    this.#revision = this.#options.revision()
   }
 
   /** Takes a sample, and saves the map if that is due. */
@@ -96,57 +112,38 @@ export class RevisionSampler {
     const { clock, raft } = this.#options
     if (raft.isInstalling) return
     const nowMs = clock.now()
-    const isInContact = this.#checkContact(nowMs)
-    const isKeepingUp = this.#checkBacklog(nowMs)
-    if (!isInContact || !isKeepingUp) {
-      this.#markOld(Math.max(raft.status.commit, this.#leaderCommit))
-      this.skip()
-      return
-    }
+    const oldestMs = nowMs - this.#delayMaxMs
+    if (this.#committedAfterMs === undefined || this.#committedAfterMs < oldestMs) this.skip()
     const revision = this.#options.revision()
-    const isCurrent = this.#heardAtMs === nowMs && raft.status.applied >= this.#oldIndex
-    if (revision > this.#revision || (isCurrent && revision !== this.map.lastRevision))
+    const { role, term, commit, applied } = raft.status
+    const isUnrecorded = applied >= this.#replayIndex && revision !== this.map.lastRevision
+    if (revision > this.#revision || isUnrecorded)
       this.map.add(this.#revision + 1, revision, clock.wall())
     this.#revision = revision
-    if (isCurrent) this.#currentAtMs = clock.wall()
+    this.#committedAfterMs = undefined
+
+    this.#sampledAtMs = nowMs
+    this.#commits = this.#commits.filter(({ atMs }) => atMs >= oldestMs)
+    this.#checkSilence(nowMs)
+    if (role === 'leader') this.#addCommit(term, commit)
   }
 
-  /** Takes the last sample. */
-  stop(): void {
-    this.sample()
-    this.#markIdle()
-  }
-
-  /** Whether the member has been in contact with a leader without a recent long silence. */
-  #checkContact(nowMs: number): boolean {
+  /** Distrusts messages, and this member's own leadership, during and just after a long silence. */
+  #checkSilence(nowMs: number): void {
     const { raft, electionTimeoutMs } = this.#options
     const { role, confState } = raft.status
     const isAlone = role === 'leader' && confState.voters.length === 1
     const isSilent = !isAlone && nowMs - (this.#heardAtMs ?? nowMs) > this.#delayMaxMs
     if (isSilent) this.#recoveringUntilMs = nowMs + electionTimeoutMs
-    if (this.#hasHeardLeader || role === 'leader') {
-      if (this.#heardAtMs === undefined) this.#startingUntilMs = nowMs + this.#delayMaxMs
-      this.#heardAtMs = nowMs
-    }
+    if (this.#hasHeardLeader || role === 'leader') this.#heardAtMs = nowMs
     this.#hasHeardLeader = false
-    return nowMs >= this.#recoveringUntilMs
   }
 
-  /** Whether the member applies entries soon after it learns of their commit. */
-  #checkBacklog(nowMs: number): boolean {
-    const { applied, commit } = this.#options.raft.status
-    if (applied >= this.#target.index)
-      this.#target = { index: Math.max(commit, this.#leaderCommit), atMs: nowMs }
-    return nowMs - this.#target.atMs <= this.#delayMaxMs
-  }
-
-  #markOld(index: number): void {
-    this.#oldIndex = Math.max(this.#oldIndex, index)
-  }
-
-  #markIdle(): void {
-    if (this.#currentAtMs !== undefined && this.map.lastRevision === this.#revision)
-      this.map.add(this.#revision + 1, this.#revision, this.#currentAtMs)
-    this.#currentAtMs = undefined
+  /** Uses the time of the last sample, because this process may have been paused since then. */
+  #addCommit(term: number, index: number): void {
+    const atMs = this.#sampledAtMs
+    const last = this.#commits.at(-1)
+    if (last?.term === term && atMs - last.atMs < COMMIT_INTERVAL_MS) return
+    if (atMs >= this.#recoveringUntilMs) this.#commits.push({ term, index, atMs })
   }
 }

@@ -8,6 +8,7 @@ import { AgreementChecker } from '../../support/checkers/agreement.js'
 import type { CommittedEntry } from '../../support/checkers/committed.js'
 import type { Violation } from '../../support/checkers/operation.js'
 import { RaftChecker } from '../../support/checkers/raft-rules.js'
+import { RevisionTimesChecker } from '../../support/checkers/revision-times.js'
 import type { MemberExit, StateReplacement } from '../../support/checkers/safe-halt.js'
 import { SessionStateChecker } from '../../support/checkers/session-state.js'
 import type { Machine } from '../../support/simulator/simulation.js'
@@ -27,9 +28,15 @@ export class LiveCheckers {
   readonly turns: StateReplacement[] = []
   /** Members that shut down after a fatal error. */
   readonly ends: MemberExit[] = []
+  /** Knows when each revision was written. */
+  readonly times: RevisionTimesChecker
 
-  /** @param nowMs returns the true time, not that of a member's clock. */
-  constructor(nowMs: () => number) {
+  /**
+   * @param nowMs returns the true time, not that of a member's clock.
+   * @param listMachines returns those whose times of revisions are checked. Default: none.
+   */
+  constructor(nowMs: () => number, listMachines: () => readonly Machine[] = () => []) {
+    this.times = new RevisionTimesChecker(listMachines)
     this.#nowMs = nowMs
     this.#raft = new RaftChecker(nowMs)
   }
@@ -57,6 +64,7 @@ export class LiveCheckers {
         raft.applied!(entry, applied)
         agreement.applied!(entry, applied)
         this.#checkSessions(machine, entry.index)
+        this.times.onApplied(machine.member?.machine.store.revision ?? 0)
       },
       installed: (index: number) => {
         raft.installed!(index)

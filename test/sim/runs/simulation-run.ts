@@ -75,7 +75,10 @@ export class SimulationRun {
 
   constructor(plan: Plan, options: SimulationOptions) {
     this.#plan = plan
-    this.#checkers = new LiveCheckers(() => this.#simulation.clock.now())
+    this.#checkers = new LiveCheckers(
+      () => this.#simulation.clock.now(),
+      () => this.#simulation.machines,
+    )
     this.#simulation = new Simulation({
       seed: plan.seed,
       members: plan.members,
@@ -293,16 +296,21 @@ export class SimulationRun {
     } else this.#firstViolation.report(checkSafeHalt({ operations, turns, ends })[0])
   }
 
-  /** Checks that all running members have the same state. */
+  /** Checks that all running members have the same state, and agree on when it was written. */
   async #compareMembers(): Promise<Violation | undefined> {
     const members = this.#fleet.memberMachines.flatMap(({ name, machine: { member } }) =>
-      member === undefined ? [] : [{ name, machine: member.machine }],
+      member === undefined
+        ? []
+        : [{ name, machine: member.machine, map: member.revisionSampler.map }],
     )
     const [different] = await this.#simulation.runUntilSettled(
       compareMembers(members),
       SHUTDOWN_TIMEOUT_MS,
     )
-    return different
+    const { faults, member } = this.#plan
+    // A step of a wall clock makes one time stand for two moments.
+    if (different !== undefined || faults.wallStep !== null) return different
+    return this.#checkers.times.check(members, member.electionTimeoutMs)
   }
 
   #createResult(): SimulationResult {
