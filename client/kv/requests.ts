@@ -48,7 +48,7 @@ export interface RangeOptions extends ReadOptions {
   readonly sort?: 'key' | 'version' | 'createRevision' | 'modRevision' | 'value'
   /** Sort order. Default `ascending`. */
   readonly order?: 'ascending' | 'descending'
-  /** Whether to omit the values. */
+  /** Whether to omit the values. etcd 3.7 then also reports every lease as 0n. */
   readonly keysOnly?: boolean
   /** Whether to return only the number of keys. */
   readonly countOnly?: boolean

@@ -25,7 +25,7 @@ import {
 import { findTroubles, listPausedTicks } from './job-troubles.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
-import { createValueTest, searchPaths } from './search.js'
+import { createValueTest, type Recognize, searchPaths } from './search.js'
 import type { CronGroupSummary, JobSummary } from './summaries.js'
 
 /** A job's record, and the path of its group. */
@@ -52,7 +52,7 @@ export class JobReader {
   constructor(reader: Reader) {
     this.#reader = reader
     const isGroup = createValueTest(reader, isJobRecord)
-    const recognize = async (kv: KeyValue) => {
+    const recognize: Recognize = async (kv) => {
       const path = parseJobKey(kv.keyString)?.path
       return path !== undefined && (await isGroup(path, kv)) ? path : undefined
     }

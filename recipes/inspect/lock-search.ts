@@ -5,19 +5,22 @@ import { RW_SUFFIX } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
 import { toPosition } from './key-spans.js'
 import type { Reader } from './reader.js'
-import { findCoordinatorRoot, searchPaths } from './search.js'
+import { findCoordinatorRoot, type Recognize, searchPaths } from './search.js'
 
-type LeasedKey = Pick<KeyValue, 'keyString' | 'lease'>
+/** A key and its lease. */
+export type LeasedKey = Pick<KeyValue, 'keyString' | 'lease'>
 
 /** With more leases or leased keys, such as a busy queue's markers, the keys are searched instead. */
 const LEASES_MAX = 1_000
 const LEASED_KEYS_MAX = 10_000
 const LEASES_AT_ONCE = 64
 
+const CONTENDER_KEY = /^(.+)\/(-?[\da-f]+)(?:-\d+)?$/s
+
 /** Returns the path in a key `<path>/<its lease id in hex>[-<slot>]`. */
 export function findContenderPath({ keyString, lease }: LeasedKey): string | undefined {
   if (lease === 0n) return undefined
-  const [, path, id] = /^(.+)\/(-?[\da-f]+)(?:-\d+)?$/s.exec(keyString) ?? []
+  const [, path, id] = CONTENDER_KEY.exec(keyString) ?? []
   return id === lease.toString(16) ? path : undefined
 }
 
@@ -28,10 +31,17 @@ export function findScopedPath(key: LeasedKey): string | undefined {
   return parent?.endsWith(RW_SUFFIX) ? parent : path
 }
 
+/** Makes a search use `findPath`. It reads only the leases of keys that end in what may be an id. */
+export function recognizeContender(findPath: (key: LeasedKey) => string | undefined): Recognize {
+  return async ({ keyString }, readLease) =>
+    CONTENDER_KEY.test(keyString) ? findPath({ keyString, lease: await readLease() }) : undefined
+}
+
 /** Yields the paths of the locks and elections that were made without a Coordinator. */
 export async function* searchLocks(reader: Reader, after: string | undefined) {
   const keys = await listLeasedKeys(reader)
-  if (keys === undefined) return yield* searchPaths(reader, undefined, recognizeLock, after)
+  if (keys === undefined)
+    return yield* searchPaths(reader, undefined, recognizeContender(recognizeLock), after)
   const others = keys.filter(({ keyString }) => !findCoordinatorRoot(reader, keyString))
   const start = after === undefined ? '' : toPosition(`${after}/`)
   yield* [...new Set(others.flatMap((key) => recognizeLock(key) ?? []))]

@@ -1,6 +1,6 @@
 /** Reads the holders and waiters of locks and elections, and deletes a holder's key. */
 
-import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
+import { ConclaveError, compare, op } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
 import { ONCE_SUFFIX } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
@@ -8,7 +8,13 @@ import { toMarkerRange } from '../core/session/key-fence.js'
 import { SemaphoreKeys } from '../locks/semaphore-keys.js'
 import { Catalog, type Listed, type Slice, take } from './catalog.js'
 import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'
-import { findContenderPath, findScopedPath, searchLocks } from './lock-search.js'
+import {
+  findContenderPath,
+  findScopedPath,
+  type LeasedKey,
+  recognizeContender,
+  searchLocks,
+} from './lock-search.js'
 import { type Found, OLDEST, type Read, type Reader } from './reader.js'
 import { searchSemaphores } from './semaphores.js'
 import type { Contender, LockSummary } from './summaries.js'
@@ -37,11 +43,14 @@ export class LockReader {
     this.#catalog = new Catalog(reader, {
       noun: kind === 'lock' ? 'held lock' : 'leader',
       folder: `${kind}s`,
-      recognizeScoped: findScopedPath,
+      recognizeScoped: recognizeContender(findScopedPath),
       searchOthers: (after) => this.#searchOthers(after),
       exists: async (path) => {
-        const { kvs } = await reader.read({ prefix: `${path}/` }, { limit: 16, keysOnly: true })
-        return kvs.some((kv) => this.#isContender(path, kv))
+        const { kvs } = await reader.listKeys({ prefix: `${path}/` }, { limit: 16 })
+        const leases = await reader.readLeases(kvs)
+        return kvs.some(({ keyString }, i) =>
+          this.#isContender(path, { keyString, lease: leases[i]! }),
+        )
       },
     })
   }
@@ -101,7 +110,7 @@ export class LockReader {
   }
 
   /** Whether a key contends for this lock itself, and not for one with a longer name. */
-  #isContender(path: string, kv: KeyValue): boolean {
+  #isContender(path: string, kv: LeasedKey): boolean {
     const found = findScopedPath(kv)
     if (found === path) return true
     if (found === undefined || this.#catalog.isCoordinated(path)) return false
@@ -165,10 +174,10 @@ export class LockReader {
    */
   async #findGrant(path: string, token: number): Promise<number | undefined> {
     const reader = this.#reader
-    const older = { maxCreateRevision: token - 1, limit: 1, keysOnly: true }
+    const older = { maxCreateRevision: token - 1, limit: 1 }
     const probe = async (revision: number) => {
       try {
-        const { kvs } = await reader.read({ prefix: `${path}/` }, { ...older, revision })
+        const { kvs } = await reader.listKeys({ prefix: `${path}/` }, { ...older, revision })
         return kvs.length > 0 ? 'waiting' : 'holding'
       } catch (error) {
         if (hasCode(error, 'compacted')) return 'compacted'

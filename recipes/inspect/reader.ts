@@ -2,6 +2,7 @@
 
 import {
   type Client,
+  compare,
   type Keyspace,
   type KeyValue,
   op,
@@ -14,12 +15,20 @@ import { CoordinatorKeys } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
 import { listReadableSpans, type Span, toKeyRange } from './key-spans.js'
 
-/** A key, or a range, and how to read it. */
-export type Read = readonly [keys: string | Range, options?: RangeOptions]
+/** A key, or a range, and how to read it. {@link Reader.listKeys} leaves out the values. */
+export type Read = readonly [keys: string | Range, options?: RangeOptions & { keysOnly?: never }]
+
+type AnyRead = readonly [keys: string | Range, options?: RangeOptions]
+
+/** A key that was read without its value. It has no lease either, which etcd 3.7 leaves out. */
+export type ListedKey = Pick<
+  KeyValue,
+  'key' | 'keyString' | 'createRevision' | 'modRevision' | 'version'
+>
 
 /** The result of a {@link Read}. */
-export interface Found {
-  readonly kvs: readonly KeyValue[]
+export interface Found<T = KeyValue> {
+  readonly kvs: readonly T[]
   /** Number of all keys in the range. */
   readonly count: number
 }
@@ -67,15 +76,46 @@ export class Reader {
 
   /** Makes one read. It finds nothing if the user may not read all of its keys. */
   async read(...read: Read): Promise<Found> {
-    return (await this.#commit([read]))?.[0] ?? { kvs: [], count: 0 }
+    return (await this.#readMany([read]))[0]!
   }
 
   /** Makes many reads with few requests. */
-  async readMany(reads: readonly Read[]): Promise<Found[]> {
-    const batches = toBatches(reads, READS_MAX).map(
-      async (batch) =>
-        (await this.#commit(batch)) ?? Promise.all(batch.map((one) => this.read(...one))),
-    )
+  readMany(reads: readonly Read[]): Promise<Found[]> {
+    return this.#readMany(reads)
+  }
+
+  /** Like {@link read}, without values and leases. */
+  async listKeys(...read: Read): Promise<Found<ListedKey>> {
+    return (await this.listManyKeys([read]))[0]!
+  }
+
+  /** Like {@link readMany}, without values and leases. */
+  listManyKeys(reads: readonly Read[]): Promise<Found<ListedKey>[]> {
+    return this.#readMany(reads.map(([keys, options]) => [keys, { ...options, keysOnly: true }]))
+  }
+
+  /** Returns the lease of each key that has just been listed; 0n for none. */
+  async readLeases(keys: readonly ListedKey[]): Promise<bigint[]> {
+    const { client, request } = this
+    const listed = (keys as readonly KeyValue[]).map(({ lease }) => lease)
+    // Only conclave has the pipeline, and it lists leases.
+    if (client.guarantees.transport === 'pipeline' || listed.some(Boolean)) return listed
+    const revision = this.pastRevision ?? this.latestRevision
+    const batches = toBatches(keys, READS_MAX / 2).map(async (batch) => {
+      // Values can be large, so they are read only if one of these keys may have a lease.
+      const areWithoutLease = batch.flatMap(({ key, modRevision }) => [
+        compare(key).modRevision('=', modRevision),
+        compare(key).lease('=', 0n),
+      ])
+      const result = await client
+        .txn()
+        .if(...areWithoutLease)
+        .else(...batch.map(({ key }) => op.get(key, { revision })))
+        .commit(request)
+      return batch.map((_, i) =>
+        result.succeeded ? 0n : (result.responses[i]!.kvs[0]?.lease ?? 0n),
+      )
+    })
     return (await Promise.all(batches)).flat()
   }
 
@@ -87,19 +127,13 @@ export class Reader {
   }
 
   /** Returns the first keys in a span that the user may read. */
-  async scan(span: Span, limit: number, keysOnly = false): Promise<readonly KeyValue[]> {
-    const [from, to] = span
-    if (from >= to) return []
-    const whole = await this.#commit([[toKeyRange(span), { limit, keysOnly }]])
-    if (whole !== undefined) return whole[0]!.kvs
-    this.#readable ??= listReadableSpans(this.client, this.request)
-    const kvs: KeyValue[] = []
-    for (const [first, end] of await this.#readable) {
-      const part: Span = [first > from ? first : from, end < to ? end : to]
-      if (part[0] >= part[1] || kvs.length === limit) continue
-      kvs.push(...(await this.read(toKeyRange(part), { limit: limit - kvs.length, keysOnly })).kvs)
-    }
-    return kvs
+  scan(span: Span, limit: number): Promise<readonly KeyValue[]> {
+    return this.#scan(span, limit, false)
+  }
+
+  /** Like {@link scan}, without values and leases. */
+  scanKeys(span: Span, limit: number): Promise<readonly ListedKey[]> {
+    return this.#scan(span, limit, true)
   }
 
   /** Returns when the revisions were written, as far as the cluster knows it. */
@@ -122,8 +156,35 @@ export class Reader {
     return past === undefined ? this.client.clock.wall() : (await this.readTimes([past])).get(past)
   }
 
+  async #scan(span: Span, limit: number, keysOnly: boolean): Promise<readonly KeyValue[]> {
+    const [from, to] = span
+    if (from >= to) return []
+    const whole = await this.#commit([[toKeyRange(span), { limit, keysOnly }]])
+    if (whole !== undefined) return whole[0]!.kvs
+    this.#readable ??= listReadableSpans(this.client, this.request)
+    const kvs: KeyValue[] = []
+    for (const [first, end] of await this.#readable) {
+      const part: Span = [first > from ? first : from, end < to ? end : to]
+      if (part[0] >= part[1] || kvs.length === limit) continue
+      const [found] = await this.#readMany([
+        [toKeyRange(part), { limit: limit - kvs.length, keysOnly }],
+      ])
+      kvs.push(...found!.kvs)
+    }
+    return kvs
+  }
+
+  async #readMany(reads: readonly AnyRead[]): Promise<Found[]> {
+    const batches = toBatches(reads, READS_MAX).map(async (batch) => {
+      const found = await this.#commit(batch)
+      if (found !== undefined || batch.length === 1) return found ?? [{ kvs: [], count: 0 }]
+      return (await Promise.all(batch.map((one) => this.#readMany([one])))).flat()
+    })
+    return (await Promise.all(batches)).flat()
+  }
+
   /** Returns undefined if the user may not make one of the reads. */
-  async #commit(reads: readonly Read[]): Promise<Found[] | undefined> {
+  async #commit(reads: readonly AnyRead[]): Promise<Found[] | undefined> {
     try {
       const { found, revision } = await this.#send(reads)
       this.revision ||= revision
@@ -137,7 +198,7 @@ export class Reader {
   }
 
   /** A single range needs no transaction. */
-  async #send(reads: readonly Read[]): Promise<{ found: Found[]; revision: number }> {
+  async #send(reads: readonly AnyRead[]): Promise<{ found: Found[]; revision: number }> {
     const { client, request, pastRevision } = this
     const at = pastRevision === undefined ? {} : { revision: pastRevision }
     const [keys, options] = reads[0]!

@@ -35,7 +35,7 @@ test.each<[string, () => string[]]>([
     client: { clock: { now: () => 0 } },
     prefix: 'conclave',
     isPartial: false,
-    scan,
+    scanKeys: scan,
   } as unknown as Reader
   const found: string[] = []
   const search = searchPaths(reader, undefined, (kv) => /^(.*)\/recipe$/.exec(kv.keyString)?.[1])

@@ -7,10 +7,13 @@
 import type { KeyValue } from '../../client/index.js'
 import { KeySampler } from './key-sampler.js'
 import { ALL_KEYS, skipPrefix, toPosition, toSpan } from './key-spans.js'
-import type { Reader } from './reader.js'
+import type { ListedKey, Reader } from './reader.js'
 
-/** Returns the path of the recipe that a key, read without its value, belongs to. */
-export type Recognize = (kv: KeyValue) => string | undefined | Promise<string | undefined>
+/** Returns the path of the recipe that a key belongs to. On etcd, `readLease` costs requests. */
+export type Recognize = (
+  kv: ListedKey,
+  readLease: () => Promise<bigint>,
+) => string | undefined | Promise<string | undefined>
 
 const PAGE_KEYS = 256
 /** Keys on the page after a jump, which often only leads to the next jump. */
@@ -51,14 +54,19 @@ export async function* searchPaths(
   const { clock } = reader.client
   const endMs = clock.now() + SEARCH_MS_MAX
   while (sampler.pages < EMPTY_PAGES_MAX && !(sampler.isSkipping && clock.now() > endMs)) {
-    const kvs = await reader.scan([from, to], limit, true)
+    const kvs = await reader.scanKeys([from, to], limit)
+    let leases: Promise<bigint[]> | undefined
     const seenBefore = seen.size
     /** Prefix of the last key that needs no further search. */
     let done: string | undefined
-    for (const kv of kvs) {
+    for (const [i, kv] of kvs.entries()) {
+      const readLease = async () => {
+        leases ??= reader.readLeases(kvs)
+        return (await leases)[i]!
+      }
       const key = kv.keyString
       done = root === undefined ? findCoordinatorRoot(reader, key) : undefined
-      const path = done === undefined ? await recognize(kv) : undefined
+      const path = done === undefined ? await recognize(kv, readLease) : undefined
       if (path === undefined) continue
       done = `${path}/`
       if (seen.has(path)) continue
@@ -103,7 +111,7 @@ export function createValueTest(reader: Reader, isValid: (kv: KeyValue) => boole
   const results = new Map<string, boolean>()
   const folderRejections = new Map<string, number>()
   let rejections = 0
-  return async (path: string, { keyString }: KeyValue): Promise<boolean> => {
+  return async (path: string, { keyString }: ListedKey): Promise<boolean> => {
     if (results.has(path) || rejections === REJECTIONS_MAX) return results.get(path) ?? false
     const folder = path.slice(0, path.lastIndexOf('/') + 1)
     const rejected = folderRejections.get(folder) ?? 0

@@ -29,7 +29,7 @@ export async function* searchSemaphores(reader: Reader, root: string, after?: st
   if (after !== undefined) from = toSpan(`${after}/`)[1]
   let last: string | undefined
   for (let page = 0; page < PAGES_MAX; page++) {
-    const kvs = await reader.scan([from, to], PAGE_KEYS, true)
+    const kvs = await reader.scan([from, to], PAGE_KEYS)
     for (const kv of kvs) {
       const path = findContenderPath(kv)?.replace(/\/permits$/, '')
       if (path === undefined || path === last) continue

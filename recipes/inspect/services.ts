@@ -7,7 +7,7 @@ import { readInstance } from '../registry/instance-format.js'
 import { Catalog, countRowsToRead, type Listed, type Slice, toFiltered } from './catalog.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
-import { createValueTest, searchPaths } from './search.js'
+import { createValueTest, type Recognize, searchPaths } from './search.js'
 import type { InstanceSummary, ServiceSummary } from './summaries.js'
 
 /** Upper bound on the instances of one service whose status and version are counted. */
@@ -21,9 +21,9 @@ export class ServiceReader {
   constructor(reader: Reader) {
     this.#reader = reader
     const isRegistry = createValueTest(reader, (kv) => parse(toParent(kv.keyString), kv).length > 0)
-    const recognize = async (kv: KeyValue) => {
+    const recognize: Recognize = async (kv, readLease) => {
       const path = toParent(kv.keyString)
-      if (kv.lease === 0n || path === '') return undefined
+      if (path === '' || (await readLease()) === 0n) return undefined
       return (await isRegistry(path, kv)) ? path : undefined
     }
     this.#catalog = new Catalog(reader, {

@@ -65,8 +65,8 @@ const SOURCES: Readonly<Record<Recipe, Source>> = {
 
 /** Upper bounds on the folders of each recipe, the keys in each, and the registered instances. */
 const FOLDERS_MAX = 1_000
-const KEYS = { limit: 2_000, keysOnly: true } as const
-const REGISTERED = { limit: 20_000, keysOnly: true } as const
+const KEYS = { limit: 2_000 } as const
+const REGISTERED = { limit: 20_000 } as const
 /** The end of the default `instance`, which is unique among all services. */
 const GENERATED_ID = /-\d+-[\da-f]{8}$/
 
@@ -99,16 +99,20 @@ async function listInstances(reader: Reader, recipe: Recipe) {
   const [root, source] = [reader.coordinatorKeys[recipe], SOURCES[recipe]]
   const paths = await take(searchPaths(reader, `${root}/`, recognizeChild(`${root}/`)), FOLDERS_MAX)
   const folders = paths.map((path) => path.slice(root.length + 1))
-  const all = await reader.readEach(folders, (folder) =>
-    source.listRanges(root, folder).map((range): Read => [range, KEYS]),
+  const ranges = folders.flatMap((folder) =>
+    source.listRanges(root, folder).map((range) => ({ range, folder })),
   )
-  if (paths.length === FOLDERS_MAX || all.flat().some(({ kvs, count }) => count > kvs.length))
+  const all = await reader.listManyKeys(ranges.map(({ range }): Read => [range, KEYS]))
+  if (paths.length === FOLDERS_MAX || all.some(({ kvs, count }) => count > kvs.length))
     reader.isPartial = true
+  const keys = all.flatMap(({ kvs }, i) => kvs.map((kv) => ({ kv, folder: ranges[i]!.folder })))
+  const leases = await reader.readLeases(keys.map(({ kv }) => kv))
   // An instance has many keys on one lease, and the value of the first is enough.
   const firsts = new Map<bigint, { key: string; folder: string }>()
-  for (const [i, folder] of folders.entries())
-    for (const { lease, keyString: key } of all[i]!.flatMap(({ kvs }) => kvs))
-      if (lease !== 0n && !firsts.has(lease)) firsts.set(lease, { key, folder })
+  for (const [i, { kv, folder }] of keys.entries()) {
+    const lease = leases[i]!
+    if (lease !== 0n && !firsts.has(lease)) firsts.set(lease, { key: kv.keyString, folder })
+  }
   const samples = [...firsts.values()]
   const values = await reader.readMany(samples.map(({ key }) => [key]))
   return values.flatMap(({ kvs: [kv] }, i) => {
@@ -123,7 +127,7 @@ async function readRegistered(reader: Reader): Promise<Map<string, string[]> | u
   const wasPartial = reader.isPartial
   reader.isPartial = false
   const prefix = `${reader.coordinatorKeys.services}/`
-  const { kvs, count } = await reader.read({ prefix }, REGISTERED)
+  const { kvs, count } = await reader.listKeys({ prefix }, REGISTERED)
   if (reader.isPartial || count > kvs.length) return undefined
   reader.isPartial = wasPartial
   const names = new Map<string, string[]>()

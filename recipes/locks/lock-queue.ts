@@ -166,19 +166,14 @@ export class HandOver {
 
 /**
  * Returns an operation that reads the newest keys in a range, newest first. With `before`, it reads
- * only keys that were created before that revision.
+ * only keys that were created before that revision. It reads the values too, because etcd 3.7
+ * otherwise leaves out the leases.
  */
-export function createNewestKeysOp(
-  range: Range,
-  limit: number,
-  before?: number,
-  keysOnly = true,
-): Op {
+export function createNewestKeysOp(range: Range, limit: number, before?: number): Op {
   return op.get(range, {
     sort: 'createRevision',
     order: 'descending',
     limit,
-    keysOnly,
     maxCreateRevision: before === undefined ? 0 : before - 1,
   })
 }

@@ -102,7 +102,7 @@ export class SemaphorePolicy implements GrantPolicy {
     return [
       op.get(this.#keys.limit.range),
       this.#keys.createOldestClaimsOp(count),
-      createNewestKeysOp(this.#keys.range, own, token, false),
+      createNewestKeysOp(this.#keys.range, own, token),
     ]
   }
 

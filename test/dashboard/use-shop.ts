@@ -7,7 +7,7 @@ import { CHROMIUM, launchBrowser, openTab } from '../support/dashboard/browser.j
 import { sampleCases } from '../support/depth.js'
 import { etcdServer } from '../support/processes/process-cluster.js'
 import { describeWithTools } from '../support/skip.js'
-import { findEtcd } from '../support/tools/find-tool.js'
+import { findCurrentEtcd } from '../support/tools/current-etcd.js'
 import { Shop, type ShopOptions } from './shop.js'
 
 /** What the tests of a group use. Only `isEtcd` may be read outside of a test. */
@@ -18,14 +18,14 @@ export interface ShopBed {
   open(route: string, options?: BrowserContextOptions & { url?: string }): Promise<Page>
 }
 
-/** Declares a group of tests on a shop of its own. */
+/** Declares a group of tests on a shop of its own. With `isEtcd`, it runs on etcd 3.7. */
 export function describeShop(
   title: string,
   { isEtcd = false, ...options }: Omit<ShopOptions, 'server'> & { isEtcd?: boolean },
   declare: (bed: ShopBed) => void,
 ): void {
-  const etcd = findEtcd()
-  describeWithTools({ chromium: CHROMIUM, ...(isEtcd && { etcd }) }, title, () => {
+  const etcd = findCurrentEtcd()
+  describeWithTools({ chromium: CHROMIUM, ...(isEtcd && { ETCD37_DIR: etcd }) }, title, () => {
     let shop: Shop | undefined
     let browser: Browser | undefined
     beforeAll(async () => {

@@ -32,9 +32,11 @@ export const lock: Action<{ readonly ttl?: number }> = async (context, args, { t
   try {
     const held = await new Mutex(session, name).acquire({ signal: interrupted })
     if (command.length > 0) return await runCommandWithLock(held, command)
+    const request = { key: Buffer.from(held.key) }
+    const response = await context.client.rpc(KV.range, request, { intent: 'read' })
     // Leave out the value: this client stores the owner's name in it, but etcdctl stores nothing.
-    const request = { key: Buffer.from(held.key), keysOnly: true }
-    context.print(printer.get(await context.client.rpc(KV.range, request, { intent: 'read' })))
+    const kvs = response.kvs.map((kv) => ({ ...kv, value: new Uint8Array() }))
+    context.print(printer.get({ ...response, kvs }))
     await waitForAnyAbort(interrupted, held.signal)
     if (held.signal.aborted) throw createExpiredError()
     return ExitCode.SUCCESS

@@ -1,8 +1,7 @@
 /** Lists keys a page at a time: the entries of a folder, and keys with a prefix or a substring. */
 
-import type { KeyValue } from '../../../client/index.js'
 import { ALL_KEYS, type Span, skipPrefix, toPosition } from '../../../recipes/inspect/key-spans.js'
-import type { Reader } from '../../../recipes/inspect/reader.js'
+import type { ListedKey, Reader } from '../../../recipes/inspect/reader.js'
 import { encode, KEY_BYTES_MAX } from './bytes.js'
 
 const PAGE_ENTRIES = 50
@@ -33,27 +32,28 @@ function toNext([from, to]: Span): string | undefined {
 }
 
 /** Describes keys for a table. */
-async function describeKeys(reader: Reader, kvs: readonly KeyValue[], rootLength = 0) {
+async function describeKeys(reader: Reader, kvs: readonly ListedKey[], rootLength = 0) {
+  const leases = await reader.readLeases(kvs)
   const times = await reader.readTimes(kvs.map(({ modRevision }) => modRevision))
-  return kvs.map(({ key, version, modRevision, lease }) => ({
+  return kvs.map(({ key, version, modRevision }, i) => ({
     key: encode(key),
     label: encode(key.length > rootLength ? key.subarray(rootLength) : key),
     version,
     modifiedMs: times.get(modRevision),
-    lease,
+    lease: leases[i]!,
   }))
 }
 
 /** Lists the folders and keys directly in a folder. It jumps over the keys of those folders. */
 export async function listFolder(reader: Reader, folder: Buffer, start: Uint8Array) {
   let [from, to] = toPageSpan(folder, start)
-  const [paths, kvs]: [Buffer[], KeyValue[]] = [[], []]
+  const [paths, kvs]: [Buffer[], ListedKey[]] = [[], []]
   const { clock } = reader.client
   const endMs = clock.now() + PAGE_MS_MAX
   const isFull = () => paths.length + kvs.length === PAGE_ENTRIES
   let limit = PAGE_ENTRIES + 1
   do {
-    const found = await reader.scan([from, to], limit, true)
+    const found = await reader.scanKeys([from, to], limit)
     const isLast = found.length < limit
     for (const kv of found) {
       const position = toPosition(kv.key)
@@ -98,7 +98,7 @@ export function listAncestors(key: Buffer) {
 /** Lists the keys with a prefix. */
 export async function listPrefixed(reader: Reader, prefix: Buffer, start: Uint8Array) {
   const span = toPageSpan(prefix, start)
-  const found = await reader.scan(span, PAGE_ENTRIES + 1, true)
+  const found = await reader.scanKeys(span, PAGE_ENTRIES + 1)
   const kvs = found.slice(0, PAGE_ENTRIES)
   const hasMore = found.length > kvs.length
   return {
@@ -114,11 +114,11 @@ export async function searchSlice(reader: Reader, part: Buffer, start: Uint8Arra
   const { clock } = reader.client
   const endMs = clock.now() + PAGE_MS_MAX
   const wanted = toPosition(part)
-  const kvs: KeyValue[] = []
+  const kvs: ListedKey[] = []
   let searched = 0
-  let last: KeyValue | undefined
+  let last: ListedKey | undefined
   do {
-    const found = await reader.scan([from, to], SLICE_READ_KEYS, true)
+    const found = await reader.scanKeys([from, to], SLICE_READ_KEYS)
     for (const kv of found) {
       if (kvs.length === PAGE_ENTRIES) break
       if (toPosition(kv.key).indexOf(wanted) > 0) kvs.push(kv)

@@ -51,10 +51,9 @@ async function listHashes(
   const hashes = new Set<string>()
   const [start, end] = toSpan(prefix)
   for (let [last, reads] = [after, 0]; hashes.size < count && reads < count; reads++) {
-    const kvs = await reader.scan(
+    const kvs = await reader.scanKeys(
       [last ? skipPrefix(toPosition(prefix + last)) : start, end],
       count,
-      true,
     )
     for (const { keyString } of kvs) {
       last = keyString.slice(prefix.length).split('/')[0]!

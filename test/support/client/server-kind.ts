@@ -8,6 +8,7 @@
 
 import type { ConnectOptions } from '../../../client/index.js'
 import { etcdServer, OUR_COMMAND, type ServerProgram } from '../processes/process-cluster.js'
+import { findCurrentEtcd } from '../tools/current-etcd.js'
 import { findEtcd } from '../tools/find-tool.js'
 
 /** A feature that a server may lack. */
@@ -19,6 +20,8 @@ export type Difference = 'pipeline'
 /** A server, and how the client connects to it. */
 export interface ServerKind {
   readonly name: KindName
+  /** For the names of tests. Default: the name. */
+  readonly title?: string
   /** Undefined if it is not installed. */
   readonly program: ServerProgram | undefined
   readonly flags: readonly string[]
@@ -62,6 +65,19 @@ const KINDS: readonly ServerKind[] = [
     differences: ['pipeline'],
   },
 ]
+
+const currentEtcd = findCurrentEtcd()
+
+/** etcd 3.7, for the subjects that also run on it. */
+export const CURRENT_ETCD: ServerKind = {
+  name: 'etcd',
+  title: 'etcd 3.7',
+  program: currentEtcd === undefined ? undefined : etcdServer(currentEtcd),
+  flags: ['--log-level=error'],
+  options: {},
+  missingFeatures: [],
+  differences: ['pipeline'],
+}
 
 /** Returns the selected servers. @throws if a name is unknown. */
 export function selectServerKinds(

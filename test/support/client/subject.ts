@@ -11,12 +11,14 @@ import type { Client, ConnectOptions } from '../../../client/index.js'
 import { ProcessCluster, type ServerProgram } from '../processes/process-cluster.js'
 import { describeWithTools } from '../skip.js'
 import { connectPatiently } from './patient.js'
-import { type Difference, type ServerKind, selectServerKinds } from './server-kind.js'
+import { CURRENT_ETCD, type Difference, type ServerKind, selectServerKinds } from './server-kind.js'
 
 /** How the servers of a subject are started. */
 export interface SubjectOptions {
   /** The number of members. Default 1. */
   readonly size?: number
+  /** Whether the tests also run on etcd 3.7. Default false. */
+  readonly hasCurrentEtcd?: boolean
   /** Additional server flags, or a function that returns them for a member's endpoint. */
   readonly flags?: readonly string[] | ((endpoint: string, kind: ServerKind) => readonly string[])
 }
@@ -134,9 +136,12 @@ export function subject(
       for (const started of clusters) if (started.status === 'fulfilled') await started.value.stop()
     })
 
-    for (const kind of selectServerKinds()) {
-      const { program } = kind
-      describeWithTools({ [kind.name]: program }, `on ${kind.name}`, () => {
+    const kinds = selectServerKinds()
+    if (options.hasCurrentEtcd && kinds.some((kind) => kind.name === 'etcd'))
+      kinds.push(CURRENT_ETCD)
+    for (const kind of kinds) {
+      const { program, title = kind.name } = kind
+      describeWithTools({ [title]: program }, `on ${title}`, () => {
         const server = new ServerUnderTest(kind)
         beforeAll(async () => server.begin(await clusterOf(kind, program!)))
         beforeEach(() => server.beginTest())

@@ -13,6 +13,11 @@ export const currentEtcd = {
   etcdutl: find('etcdutl'),
 }
 
+/** Returns the path of the server, or undefined without `ETCD37_DIR`. */
+export function findCurrentEtcd(): string | undefined {
+  return directory === undefined ? undefined : currentEtcd.etcd
+}
+
 /** Groups tests that need these programs. Without `ETCD37_DIR` they are skipped. */
 export function describeWithCurrentEtcd(title: string, declare: () => void): void {
   describeWithTools({ ETCD37_DIR: directory }, title, declare)
