@@ -50,7 +50,7 @@ import { HistoryUse } from './space/history-use.js'
 import { LogCompactor } from './space/log-compactor.js'
 import { SpaceAlarm } from './space/space-alarm.js'
 import { SpaceManager } from './space/space-manager.js'
-import type { RevisionMapFile } from './times/revision-map-file.js'
+import type { RevisionMapStore } from './times/revision-map-file.js'
 import { RevisionSampler } from './times/revision-sampler.js'
 
 /** The dependencies from which a member's components are created. */
@@ -62,7 +62,7 @@ export interface MemberDependencies {
   readonly recoveryConnectMs: number
   readonly tokenSettings: TokenSettings
   readonly auditFile: AuditFile | undefined
-  readonly revisionMapFile: RevisionMapFile | undefined
+  readonly revisionMapFile: RevisionMapStore | undefined
   readonly observer: MemberObserver | undefined
   /** Creates the receiver of Raft's output, which uses the components once all of them exist. */
   readonly createRaftEvents: (components: MemberComponents) => RaftEvents

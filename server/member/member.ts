@@ -43,7 +43,7 @@ import { MemberRaftEvents } from './raft-events.js'
 import type { BacklogLimit } from './space/backlog-limit.js'
 import type { HistoryUse } from './space/history-use.js'
 import type { SpaceAlarm } from './space/space-alarm.js'
-import { RevisionMapFile } from './times/revision-map-file.js'
+import { RevisionMapFile, type RevisionMapStore } from './times/revision-map-file.js'
 import type { RevisionSampler } from './times/revision-sampler.js'
 
 /** Hooks for the program that runs the member, and for the simulation. */
@@ -53,8 +53,8 @@ export interface MemberHooks {
   /** Time in milliseconds that a restarted member waits for a majority. Default 2,000. */
   readonly recoveryConnectMs?: number
   readonly observer?: MemberObserver
-  /** Whether the times of revisions are kept on disk. Default true. */
-  readonly savesRevisionTimes?: boolean
+  /** Keeps the times of revisions. Default: a file in the data directory. */
+  readonly revisionMapStore?: RevisionMapStore
   /** Runs before the member writes data. If it rejects, so does {@link Member.open}. */
   readonly onDirectoryLocked?: () => Promise<void>
 }
@@ -114,9 +114,8 @@ export class Member {
     }
     if (config.initialCorruptCheck) await runInitialCheck(host, booted)
     const revisionMapFile =
-      host.isVolatile || hooks.savesRevisionTimes === false
-        ? undefined
-        : await RevisionMapFile.open(host.disk, host.log, booted)
+      hooks.revisionMapStore ??
+      (host.isVolatile ? undefined : await RevisionMapFile.open(host.disk, host.log, booted))
     const member = new Member({
       host,
       config,

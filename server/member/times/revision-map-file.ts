@@ -17,6 +17,9 @@ const FIELDS = ['first', 'last', 'fromMs', 'toMs'] as const
 const FIELDS_BYTES = 8 * FIELDS.length
 const RECORD_BYTES = FIELDS_BYTES + 4
 
+/** Keeps a member's map from one start to the next. */
+export type RevisionMapStore = Pick<RevisionMapFile, 'map' | 'save' | 'close'>
+
 /** The stored map of one member. */
 export class RevisionMapFile {
   readonly #disk: Disk

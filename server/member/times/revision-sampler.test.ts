@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals'
 import type { Clock } from '../../../client/host/clock.js'
 import { Entry, Message, MessageType } from '../../../client/wire/generated/raft.js'
 import { RevisionMap } from './revision-map.js'
-import type { RevisionMapFile } from './revision-map-file.js'
+import type { RevisionMapStore } from './revision-map-file.js'
 import { RevisionSampler, type RevisionSamplerOptions } from './revision-sampler.js'
 
 const [TERM, RESTART_MS, TICK_MS] = [2, 60_000, 100]
@@ -19,7 +19,7 @@ test.each([0, 1, 20, 100])(
     const sampler = new RevisionSampler({
       clock: { now: () => nowMs, wall: () => nowMs } as Clock,
       electionTimeoutMs: 1_000,
-      file: { map, save: async () => {} } as RevisionMapFile,
+      file: { map, save: async () => {} } as RevisionMapStore,
       raft: { status, isInstalling: false } as unknown as RevisionSamplerOptions['raft'],
       revision: () => status.applied,
     })

@@ -8,7 +8,7 @@ import type { Clock } from '../../../client/host/clock.js'
 import { type Entry, type Message, MessageType } from '../../../client/wire/generated/raft.js'
 import type { RaftDriver } from '../raft-driver.js'
 import { RevisionMap } from './revision-map.js'
-import type { RevisionMapFile } from './revision-map-file.js'
+import type { RevisionMapStore } from './revision-map-file.js'
 
 /** A crash loses the samples of up to this many milliseconds. */
 const SAVE_INTERVAL_MS = 5_000
@@ -28,7 +28,7 @@ export interface RevisionSamplerOptions {
   readonly clock: Clock
   readonly electionTimeoutMs: number
   /** Undefined if the map is kept only in memory. */
-  readonly file: RevisionMapFile | undefined
+  readonly file: RevisionMapStore | undefined
   readonly raft: Pick<RaftDriver, 'status' | 'isInstalling'>
   readonly revision: () => number
 }

@@ -9,6 +9,7 @@ import type { Application } from '../../../server/host/application.js'
 import { MemoryDatabases } from '../../../server/host/database/memory.js'
 import type { Member, MemberHooks } from '../../../server/member/member.js'
 import type { MemberObserver } from '../../../server/member/observer.js'
+import { RevisionMap } from '../../../server/member/times/revision-map.js'
 import { FaultDisk } from '../disk/fault-disk.js'
 import type { SeededRandom } from '../random.js'
 import { Device } from './device.js'
@@ -54,6 +55,8 @@ export class Machine {
   readonly #simulation: MachineEnvironment
   readonly #random: SeededRandom
   readonly #isFounder: boolean
+  /** The times of revisions outlast a restart, as long as the disk does. */
+  readonly #revisionMaps = new WeakMap<FaultDisk, RevisionMap>()
   #disk: FaultDisk
   #databases: MemoryDatabases
   #clock: SimClock
@@ -231,10 +234,12 @@ export class Machine {
       const { role, term, leader } = leadership
       this.#simulation.log.add(this.name, `${role} in term ${term}, leader ${leader.toString(16)}`)
     }
+    const map = this.#revisionMaps.get(this.#disk) ?? new RevisionMap()
+    this.#revisionMaps.set(this.#disk, map)
     return {
       tuning,
-      // Its disk calls would draw random numbers, and so change the runs of the stored plans.
-      savesRevisionTimes: false,
+      // A file's disk calls would draw random numbers, and so change the runs of the stored plans.
+      revisionMapStore: { map, save: async () => {}, close: async () => {} },
       observer: { ...callerObserver, ready },
     }
   }
