@@ -6,7 +6,8 @@ import { FileWindow } from '../storage/file-window.js'
 import { SnapshotDamaged } from '../storage/snapshot-format.js'
 import { BoltReader, type ByteSource } from './bolt-reader.js'
 
-const DIGEST_BYTES = 32
+/** Size of the digest at the end of a backup. */
+export const DIGEST_BYTES = 32
 /** The size of a database is a multiple of this, so the remainder shows whether a digest follows. */
 const SECTOR_BYTES = 512
 const READ_AHEAD_BYTES = 128 * 1024

@@ -31,7 +31,7 @@ const GRANTED_INDEX = 1
 /** Reads the keys of a backup, and changes some. A key has one character for each of its bytes. */
 export interface RestoreEditor {
   /** Takes each version of each key, oldest first. @param value undefined for a deletion. */
-  visit(key: string, value: Uint8Array | undefined, lease: bigint): void
+  visit(key: string, value: Uint8Array | undefined): void
   /**
    * Returns puts, and deletions of live keys, for different keys. A put creates its key again.
    * There must be none unless the revision is bumped.
@@ -171,7 +171,7 @@ async function importVersions(
     bytes += position.length + record.length
     const kv = parseVersion(position, record)
     if (kv === undefined) return
-    editor?.visit(kv.key, isTombstone(position) ? undefined : kv.value, kv.lease)
+    editor?.visit(kv.key, isTombstone(position) ? undefined : kv.value)
     if (kv.lease !== 0n && !leases.has(kv.lease)) withMissingLease.set(kv.key, position)
     else if (withMissingLease.size > 0) withMissingLease.delete(kv.key)
     // The reader has checked the order, so the record can be appended.

@@ -9,6 +9,7 @@ import type { CliContext } from '../../core/cli-context.js'
 import { badArguments, ExitCode, toCliError } from '../../core/cli-error.js'
 import { createClient } from '../../core/connection/create-client.js'
 import type { Progress } from '../../core/output/progress.js'
+import { markForOtherMembers } from './import-mark.js'
 import { checkBumpFlags, type RestoreFlags, restoreMember } from './restore.js'
 import { download } from './save.js'
 
@@ -37,7 +38,11 @@ export async function importCluster(
   const fetchBackup = async (path: string, progress: Progress): Promise<void> => {
     progress.startStep('Downloading snapshot')
     await download(client, path, hasTimeout ? context.options.commandTimeout : undefined, progress)
-    if (saveSnapshot) await writeFileAtomically(saveSnapshot, createReadStream(path))
+    if (saveSnapshot) {
+      // The cluster's id depends on the digest, so this member starts from the marked file too.
+      await markForOtherMembers(path, flags)
+      await writeFileAtomically(saveSnapshot, createReadStream(path))
+    }
     progress.startStep('Restoring')
   }
   try {

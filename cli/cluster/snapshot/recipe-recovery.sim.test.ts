@@ -1,12 +1,13 @@
-/** A restore with `--ran-until` repeats no tick and no token, and one without it says that it may. */
+/** A restore with `--ran-until` repeats no tick and no token, and one without it is known to. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { type CronJob, Mutex } from '../../../recipes/index.js'
+import { BoltReader } from '../../../server/backup/bolt-reader.js'
 import { MemoryDatabases } from '../../../server/host/database/memory.js'
 import { FaultDisk } from '../../../test/support/disk/fault-disk.js'
 import { CronSimulation } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { RestoreBed, takeBackup } from '../../../test/support/state/backup-bed.js'
-import { parseRanUntil, RecipeRecovery } from './recipe-recovery.js'
+import { listRepeatable, parseRanUntil, RecipeRecovery } from './recipe-recovery.js'
 
 const EVERY_SECOND = '* * * * * *'
 /** The duration of each job's runs. */
@@ -33,15 +34,20 @@ async function backUp(): Promise<Buffer> {
 }
 
 /** Replaces the member's disk with one that has the backup. Returns the command's messages. */
-async function restore(backup: Buffer, recovery: RecipeRecovery): Promise<string> {
+async function restore(backup: Buffer, recovery?: RecipeRecovery): Promise<string> {
   const machine = sim.members.machines[0]!
   await sim.members.kill(machine)
   const [disk, databases] = [new FaultDisk(), new MemoryDatabases()]
   const bed = new RestoreBed(disk, databases, { name: machine.name, ...machine.options })
-  await bed.restore(backup, recovery.options)
+  await bed.restore(backup, recovery?.options)
   await sim.members.boot(Object.assign(machine, { disk, databases }))
   await sim.members.leader()
-  return recovery.describe().join('\n')
+  return recovery?.describe().join('\n') ?? ''
+}
+
+async function listRisks(backup: Buffer, bumpRevision?: number): Promise<string[]> {
+  const view = async (at: number, length: number) => backup.subarray(at, at + length)
+  return listRepeatable(await BoltReader.open({ size: backup.length, view }), bumpRevision)
 }
 
 const startNodes = (...names: string[]) =>
@@ -65,14 +71,14 @@ async function runAndLose(killed: number): Promise<Buffer> {
   return backup
 }
 
-test('after a plain restore every kind of job repeats ticks, and the command warns of it', async () => {
-  const messages = await restore(await runAndLose(2), new RecipeRecovery(undefined))
+test('after a plain restore every kind of job repeats ticks, which the backup shows', async () => {
+  const backup = await runAndLose(2)
+  await restore(backup)
   await startNodes('c', 'd')
   await sim.run(20_000)
   expect(findRepeated()).toEqual(Object.keys(HANDLERS).sort())
-  expect(messages).toMatch(
-    /^Warning: .* fencing tokens again and repeat its cron ticks.*--ran-until/,
-  )
+  expect(await listRisks(backup)).toEqual(['fencing tokens', 'cron ticks'])
+  expect(await listRisks(backup, 1_000)).toEqual(['cron ticks'])
 })
 
 test.each([0, 1, 2])('no tick is repeated if %i of two nodes were lost too', async (killed) => {
@@ -131,8 +137,8 @@ test('tokens keep rising if the same backup is restored again, and other keys st
     expect(tokens.at(-1)).toBeGreaterThan(tokens.at(-2)!)
   }
   expect(await sim.keys()).toEqual(foreign)
-  expect(await restore(backup, new RecipeRecovery(undefined))).toMatch(/fencing tokens again\./)
-  expect(await restore(backup, new RecipeRecovery(undefined, 1_000))).toBe('')
+  expect(await listRisks(backup)).toEqual(['fencing tokens'])
+  expect(await listRisks(backup, 1_000)).toEqual([])
 })
 
 test('tokens keep rising over restores of a cluster that has just been restored', async () => {

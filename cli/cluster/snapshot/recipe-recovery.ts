@@ -1,9 +1,12 @@
-/** `--ran-until`: keeps the guarantees of the recipes across a restore, or warns that it cannot. */
+/** `--ran-until`: keeps the guarantees of the recipes across a restore. */
 
 import { countOf, DEFAULT_PREFIX, RestoredGroups } from '../../../recipes/internal.js'
+import type { BoltReader } from '../../../server/backup/bolt-reader.js'
+import { parseVersion } from '../../../server/backup/etcd-records.js'
 import type { RestoreEditor } from '../../../server/backup/import-state.js'
 import type { RestoreOptions } from '../../../server/backup/restore.js'
 import { REVISIONS_PER_MS } from '../../../server/backup/restored-revision.js'
+import { isTombstone } from '../../../server/mvcc/revision.js'
 import { badArguments } from '../../core/cli-error.js'
 import { parseTime } from '../../core/flags/at-flag.js'
 
@@ -27,58 +30,61 @@ export function parseRanUntil(text: string, nowMs: number, isAlone: boolean): nu
   )
 }
 
-/** Follows the keys of a backup while it is restored. */
+/**
+ * Returns what a restore without `--ran-until` can repeat, as phrases for a message.
+ *
+ * @param bumpRevision above 0, keeps fencing tokens from repeating.
+ * @throws {SnapshotDamaged} if a record is not valid.
+ */
+export async function listRepeatable(backup: BoltReader, bumpRevision = 0): Promise<string[]> {
+  const groups = new RestoredGroups()
+  let hasRecipes = false
+  for await (const leaf of backup.leaves('key'))
+    for (const [position, record] of leaf) {
+      const kv = parseVersion(position, record)
+      if (kv === undefined) continue
+      groups.visit(kv.key, isTombstone(position) ? undefined : kv.value)
+      // The keys of locks and elections end with their lease.
+      hasRecipes ||=
+        kv.key.startsWith(`${DEFAULT_PREFIX}/`) ||
+        (kv.lease !== 0n && kv.key.endsWith(`/${kv.lease.toString(16)}`))
+    }
+  const hasJobs = groups.size > 0
+  return [
+    ...(bumpRevision === 0 && (hasRecipes || hasJobs) ? ['fencing tokens'] : []),
+    ...(hasJobs ? ['cron ticks'] : []),
+  ]
+}
+
+/** Follows the keys of a backup while it is restored with `--ran-until`. */
 export class RecipeRecovery implements RestoreEditor {
   readonly #groups = new RestoredGroups()
-  readonly #untilMs: number | undefined
+  readonly #untilMs: number
   readonly #bumpRevision: number
-  #hasRecipes = false
 
   /** @param bumpRevision above 0, replaces the revision that follows from the time. */
-  constructor(untilMs: number | undefined, bumpRevision = 0) {
+  constructor(untilMs: number, bumpRevision = 0) {
     this.#untilMs = untilMs
     this.#bumpRevision = bumpRevision
   }
 
   /** The options for the restore. */
   get options(): Pick<RestoreOptions, 'bumpRevision' | 'bumpedRevision' | 'editor'> {
-    if (this.#untilMs === undefined || this.#bumpRevision > 0)
-      return { editor: this, bumpRevision: this.#bumpRevision }
+    if (this.#bumpRevision > 0) return { editor: this, bumpRevision: this.#bumpRevision }
     return { editor: this, bumpedRevision: this.#untilMs * REVISIONS_PER_MS }
   }
 
-  visit(key: string, value: Uint8Array | undefined, lease: bigint): void {
+  visit(key: string, value: Uint8Array | undefined): void {
     this.#groups.visit(key, value)
-    // The keys of locks and elections end with their lease.
-    this.#hasRecipes ||=
-      key.startsWith(`${DEFAULT_PREFIX}/`) ||
-      (lease !== 0n && key.endsWith(`/${lease.toString(16)}`))
   }
 
   listEdits() {
-    return this.#untilMs === undefined ? [] : this.#groups.listEdits(this.#untilMs)
+    return this.#groups.listEdits(this.#untilMs)
   }
 
   /** Returns what the operator must know about the restored recipes. */
   describe(): string[] {
-    return this.#untilMs === undefined ? this.#warn() : this.#describeSkipped(this.#untilMs)
-  }
-
-  #warn(): string[] {
-    const hasJobs = this.#groups.size > 0
-    const risks = [
-      this.#bumpRevision === 0 &&
-        (this.#hasRecipes || hasJobs) &&
-        'hand out its fencing tokens again',
-      hasJobs && 'repeat its cron ticks',
-    ].filter(Boolean)
-    if (risks.length === 0) return []
-    return [
-      `Warning: the backup has keys of recipes. If the old cluster ran on after the backup, the new one can ${risks.join(' and ')}. To prevent that, delete the new directory and restore with --ran-until <time at which the old cluster stopped>.`,
-    ]
-  }
-
-  #describeSkipped(untilMs: number): string[] {
+    const untilMs = this.#untilMs
     const { size, openRuns, lastTickMs } = this.#groups
     if (size === 0) return []
     if (lastTickMs > untilMs)

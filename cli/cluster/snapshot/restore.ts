@@ -11,9 +11,11 @@ import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
 import { formatByteSize } from '../../core/output/byte-size.js'
 import { type Progress, withProgress } from '../../core/output/progress.js'
 import { toFlagNames } from '../../members/server/server-flags.js'
-import { convertDatabaseFile } from './database-file.js'
+import { toCommandLine } from '../deploy/shell.js'
+import { convertDatabaseFile, withBackupOrDatabase } from './database-file.js'
 import { assertRegularFile, withFileErrors } from './file-errors.js'
-import { parseRanUntil, RecipeRecovery } from './recipe-recovery.js'
+import { isMarkedFor } from './import-mark.js'
+import { listRepeatable, parseRanUntil, RecipeRecovery } from './recipe-recovery.js'
 
 /** Flags of `snapshot restore`. */
 export interface RestoreFlags {
@@ -41,12 +43,13 @@ type Source = string | ((path: string, progress: Progress) => Promise<void>)
 export const restore: Action<RestoreFlags> = async (context, args, flags) => {
   if (args.length !== 1) throw badArguments('snapshot restore requires exactly one argument')
   checkBumpFlags(flags)
-  const { ranUntil, initialCluster = '', bumpRevision } = flags
-  const isAlone = Object.keys(parseInitialCluster(initialCluster)).length <= 1
-  const untilMs = ranUntil === undefined ? undefined : parseRanUntil(ranUntil, Date.now(), isAlone)
-  const recovery = new RecipeRecovery(untilMs, bumpRevision)
-  await restoreMember(context, args[0]!, flags, recovery.options)
-  context.printError(recovery.describe())
+  const { ranUntil, bumpRevision } = flags
+  const recovery =
+    ranUntil === undefined
+      ? undefined
+      : new RecipeRecovery(parseRanUntil(ranUntil, Date.now(), isOnlyMember(flags)), bumpRevision)
+  await restoreMember(context, args[0]!, flags, recovery?.options)
+  context.printError(recovery?.describe() ?? [])
   return ExitCode.SUCCESS
 }
 
@@ -113,12 +116,58 @@ export async function restoreMember(
   }
 }
 
-async function toSource(path: string, { skipHashCheck }: RestoreFlags): Promise<Source> {
+/** Checks a file before anything is written. @throws {CliError} */
+async function toSource(path: string, flags: RestoreFlags): Promise<Source> {
   assertRegularFile(path)
-  if (!(await isDatabaseFile(path))) return path
-  if (skipHashCheck) return (target) => convertDatabaseFile(path, target)
-  throw new CliError(
+  const isDatabase = await isDatabaseFile(path)
+  if (isDatabase && !flags.skipHashCheck)
+    throw new CliError(
+      ExitCode.ERROR,
+      `snapshot missing hash but --skip-hash-check=false: ${path} is the database of a conclave member (member/db), which has no digest. Restore it with --skip-hash-check.`,
+    )
+  const source: Source = isDatabase ? (target) => convertDatabaseFile(path, target) : path
+  if (flags.ranUntil !== undefined || (await isMarkedFor(path, flags))) return source
+  let repeatable: string[]
+  try {
+    repeatable = await withBackupOrDatabase(
+      path,
+      flags.skipHashCheck ? 'skip' : 'required',
+      ({ database }) => listRepeatable(database, flags.bumpRevision),
+    )
+  } catch (error) {
+    // A restore that fails marks its directory, so that no member starts there without data.
+    return () => Promise.reject(error)
+  }
+  if (repeatable.length > 0) throw createRefusal(path, flags, repeatable)
+  return source
+}
+
+function createRefusal(path: string, flags: RestoreFlags, repeatable: string[]): CliError {
+  const given = {
+    name: flags.name,
+    'data-dir': flags.dataDir,
+    'wal-dir': flags.walDir,
+    'initial-advertise-peer-urls': flags.initialAdvertisePeerUrls,
+    'initial-cluster': flags.initialCluster,
+    'initial-cluster-token': flags.initialClusterToken,
+    'skip-hash-check': flags.skipHashCheck,
+    'bump-revision': flags.bumpRevision,
+    'mark-compacted': flags.markCompacted,
+    'ran-until': isOnlyMember(flags) ? 'now' : new Date().toISOString(),
+  }
+  const words = Object.entries(given).flatMap(([name, value]) => {
+    if (!value) return []
+    return value === true ? [`--${name}`] : [`--${name}`, `${value}`]
+  })
+  const advice = isOnlyMember(flags)
+    ? 'Stop the old cluster, then run:'
+    : 'If the old cluster has stopped, run this command, and pass the same --ran-until for all other members:'
+  return new CliError(
     ExitCode.ERROR,
-    `snapshot missing hash but --skip-hash-check=false: ${path} is the database of a conclave member (member/db), which has no digest. Restore it with --skip-hash-check.`,
+    `${path} has keys of recipes, so a restore without --ran-until can repeat ${repeatable.join(' and ')}. Nothing was written. ${advice}\n  ${toCommandLine('conclave', 'snapshot', 'restore', path, ...words)}`,
   )
+}
+
+function isOnlyMember({ initialCluster = '' }: RestoreFlags): boolean {
+  return Object.keys(parseInitialCluster(initialCluster)).length <= 1
 }

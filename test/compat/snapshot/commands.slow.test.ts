@@ -1,10 +1,11 @@
 /** Output, errors and exit codes of `conclave snapshot` and `conclave import`, on real files. */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { afterAll, beforeAll, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { KV } from '../../../client/wire/methods.js'
+import { Mutex } from '../../../recipes/index.js'
 import { startCluster } from '../../../server/index.js'
 import { COMMAND } from '../../support/processes/process-cluster.js'
 import { run } from '../../support/tools/command-run.js'
@@ -137,19 +138,60 @@ test('--bump-revision raises the revision and compacts the history', async () =>
   expect([header!.revision, prevKv!.modRevision]).toEqual([1e10 + 4, 3])
 })
 
-test('an import and a restore of its --save-snapshot create members of one cluster', async () => {
-  const [a, b] = [await workspace.planMember(), await workspace.planMember()]
-  const kept = workspace.path('kept.db')
-  const cluster = `--initial-cluster=m=${a.peerUrl},b=${b.peerUrl}`
-  const imported = await conclave(
-    'import',
-    `--from-etcd=${source.endpoint}`,
-    `--save-snapshot=${kept}`,
-    ...a.flags,
-    cluster,
-  )
-  const [clusterId] = /of cluster \w+\n$/.exec(imported.stderr)!
-  expect((await restore(kept, b, '--name=b', cluster)).stderr).toContain(clusterId)
+describe('with keys of recipes', () => {
+  const backup = workspace.path("the shop's backup.db")
+  let old: MemberSetup
+  const takeToken = (member: MemberSetup) =>
+    new Mutex(workspace.connect(member), 'printer').using((lock) => lock.fencingToken)
+
+  beforeAll(async () => {
+    old = await workspace.planMember()
+    await workspace.startConclave(old)
+    await takeToken(old)
+    await succeed(conclave('snapshot', 'save', backup, '--endpoints', old.endpoint))
+  })
+
+  /** Expects a restore to be refused, and runs the command that it prints. */
+  async function followRefusal(path: string, member: MemberSetup, ...more: string[]) {
+    const refused = await restore(path, member, ...more)
+    expect(refused).toEqual(failure(1, 'can repeat fencing tokens'))
+    expect(existsSync(member.dataDir)).toBe(false)
+    const line = refused.stderr.trim().split('\n').at(-1)!.replace('conclave', '"$@"')
+    await succeed(run({ program: 'sh', first: ['-c', line, 'sh'] }, [process.execPath, COMMAND]))
+  }
+
+  test('a plain restore writes nothing, and prints a command that repeats no token', async () => {
+    const [member, walDir] = [await workspace.planMember(), workspace.path('other wal')]
+    const token = await takeToken(old)
+    await followRefusal(backup, member, '--wal-dir', walDir)
+    await workspace.startConclave(member, walDir)
+    expect(await takeToken(member)).toBeGreaterThan(token)
+  })
+
+  test("a plain restore of a member's database is refused too", async () => {
+    await workspace.connect(old).maintenance.hash(old.endpoint)
+    const database = join(old.dataDir, 'member', 'db')
+    await followRefusal(database, await workspace.planMember(), '--skip-hash-check')
+  })
+
+  test('the file of --save-snapshot restores the other members, and is otherwise a backup', async () => {
+    const [a, b] = [await workspace.planMember(), await workspace.planMember()]
+    const kept = workspace.path('kept.db')
+    const cluster = `--initial-cluster=m=${a.peerUrl},b=${b.peerUrl}`
+    const imported = await conclave(
+      'import',
+      `--from-etcd=${old.endpoint}`,
+      `--save-snapshot=${kept}`,
+      ...a.flags,
+      cluster,
+    )
+    const [clusterId] = /of cluster \w+\n$/.exec(imported.stderr)!
+    const alone = `--initial-cluster=b=${b.peerUrl}`
+    expect(await restore(kept, b, '--name=b', alone)).toEqual(failure(1, '--ran-until now'))
+    expect((await restore(kept, b, '--name=b', cluster)).stderr).toContain(clusterId)
+    rmSync(a.dataDir, { recursive: true })
+    await followRefusal(kept, a, cluster)
+  })
 })
 
 test('save skips endpoints that are down, and refuses those of two clusters', async () => {

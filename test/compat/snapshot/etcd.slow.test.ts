@@ -66,7 +66,7 @@ async function fill(member: MemberSetup): Promise<MemberSetup> {
   await client.rpc(KV.put, { key: Uint8Array.of(0xff, 0), value: Buffer.alloc(300_000, 'large') })
   for (const ID of [LEASE, 5n]) {
     await client.rpc(Lease.leaseGrant, { ID, TTL: 3600 })
-    await client.rpc(KV.put, { key: Buffer.from(`leased/${ID}`), lease: ID })
+    await client.rpc(KV.put, { key: Buffer.from(`leased-${ID}`), lease: ID })
   }
   await client.rpc(Lease.leaseRevoke, { ID: 5n })
   await client.rpc(KV.deleteRange, { key: Buffer.from('app/2'), rangeEnd: Buffer.from('app/3') })
@@ -147,6 +147,20 @@ function testBothDirections(version: Programs): void {
     expect(await observe(await start('conclave', [database, '--skip-hash-check']))).toEqual(
       expected,
     )
+  })
+
+  test('the file of --save-snapshot restores another member, and etcd, if a lock is held', async () => {
+    const [source, other] = [await start('etcd'), await workspace.planMember()]
+    const client = workspace.connect(source)
+    await client.rpc(Lease.leaseGrant, { ID: LEASE, TTL: 3600 })
+    await client.rpc(KV.put, { key: Buffer.from(`lock/${LEASE.toString(16)}`), lease: LEASE })
+    const first = await workspace.planMember()
+    const cluster = `--initial-cluster=m=${first.peerUrl},b=${other.peerUrl}`
+    const flags = [`--from-etcd=${source.endpoint}`, `--save-snapshot=${file}`, cluster]
+    await succeed(conclave('import', ...first.flags, ...flags))
+    await ours('restore', file, ...other.flags, '--name=b', cluster)
+    const copy = workspace.connect(await start('etcd', [file]))
+    expect((await copy.rpc(KV.range, ALL_KEYS)).count).toBe(1)
   })
 }
 
