@@ -1,5 +1,6 @@
 /**
- * Flips bits and zeroes blocks in the database of a real member, before its start and while it runs.
+ * Flips bits, zeroes blocks and puts back older copies of blocks in the database of a real member,
+ * before its start and while it runs.
  * Whatever the member returns or sends must be what it stored, and if it ends, it must say why.
  */
 
@@ -34,6 +35,8 @@ let cluster: ProcessCluster
 let member: ProcessMember
 let file: string
 let revision: number
+/** The blocks that the last commits have overwritten. */
+const olderBlocks: { start: number; bytes: Buffer }[] = []
 const expected = new Map<string, unknown>()
 
 type Read = (client: Client, signal: AbortSignal) => Promise<unknown>
@@ -98,8 +101,27 @@ async function fill(client: Client, random: SeededRandom): Promise<void> {
   await client.auth.roles.add('readers')
   await client.auth.roles.grant('readers', 'read', { prefix: 'orders/' })
   for (let i = 0; i < 60; i++) await client.auth.users.add(`user-${i}`)
-  await client.kv.put('last', '')
+}
+
+/** Changes keys, leases, users and roles in several commits, and keeps the blocks that they replace. */
+async function change(client: Client): Promise<void> {
+  const copies = []
+  for (let i = 0; i < 12; i++) {
+    copies.push(readFileSync(file))
+    if (i % 3 === 0) await client.auth.users.delete(`user-${i}`)
+    if (i % 3 === 1) await client.auth.roles.grant('readers', 'read', { prefix: `${i}/` })
+    await client.kv.put('last', `${i}`, { lease: await client.lease.grant(86_400) })
+    // The hash waits for a commit.
+    await client.maintenance.hash(member.endpoint)
+  }
   revision = (await client.kv.get('last'))!.modRevision
+  const last = readFileSync(file)
+  for (const copy of copies)
+    for (let start = 0; start < copy.length; start += BLOCK_BYTES) {
+      const bytes = copy.subarray(start, start + BLOCK_BYTES)
+      if (!bytes.equals(last.subarray(start, start + BLOCK_BYTES)))
+        olderBlocks.push({ start, bytes })
+    }
 }
 
 function connectTo({ endpoint }: ProcessMember): Client {
@@ -114,9 +136,10 @@ beforeAll(async () => {
   file = join(member.dataDir, 'member', 'db')
   const client = connectTo(member)
   await fill(client, new SeededRandom(1))
+  await client.maintenance.defragment(member.endpoint)
+  await change(client)
   for (const [name, read] of Object.entries(READS))
     expected.set(name, await read(client, new AbortController().signal))
-  await client.maintenance.defragment(member.endpoint)
   client.close()
   await member.end('SIGTERM')
   cpSync(member.dataDir, `${member.dataDir}.intact`, { recursive: true })
@@ -124,7 +147,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.stop())
 
 /** Damages a block that has data. A quarter of the bits are in the header of a page or of its records. */
-function damage(random: SeededRandom): void {
+function corruptBlock(random: SeededRandom): void {
   const bytes = readFileSync(file)
   let at = 0
   do at = random.int(bytes.length)
@@ -134,6 +157,13 @@ function damage(random: SeededRandom): void {
   const descriptor = openSync(file, 'r+')
   if (random.chance(0.3)) writeSync(descriptor, Buffer.alloc(BLOCK_BYTES), 0, BLOCK_BYTES, start)
   else writeSync(descriptor, Buffer.of(bytes[at]! ^ (1 << random.int(8))), 0, 1, at)
+  closeSync(descriptor)
+}
+
+function loseWrite(random: SeededRandom): void {
+  const { start, bytes } = random.pick(olderBlocks)
+  const descriptor = openSync(file, 'r+')
+  writeSync(descriptor, bytes, 0, BLOCK_BYTES, start)
   closeSync(descriptor)
 }
 
@@ -186,25 +216,39 @@ async function checkReads(random: SeededRandom): Promise<void> {
   }
 }
 
+async function resetMember(): Promise<void> {
+  await member.end()
+  rmSync(member.dataDir, { recursive: true })
+  cpSync(`${member.dataDir}.intact`, member.dataDir, { recursive: true })
+}
+
 test.each(listSeeds(6, 40))(
   'a damaged member returns no wrong data, with seed %d',
   async (seed) => {
     const random = new SeededRandom(seed)
-    await member.end()
-    rmSync(member.dataDir, { recursive: true })
-    cpSync(`${member.dataDir}.intact`, member.dataDir, { recursive: true })
-    const isRunning = seed % 2 === 0
+    await resetMember()
+    const [isRunning, damage] = [seed % 2 === 0, seed % 4 < 2 ? corruptBlock : loseWrite]
     if (!isRunning) damage(random)
     if (await start()) {
       if (isRunning) damage(random)
       await checkReads(random)
     }
+    if (member.isUp || member.stderr.includes(`${file} is damaged`)) return
     // LMDB can end the process without a message, so the next start must have one.
-    if (member.isUp || member.stderr.includes('is damaged')) return
+    expect(member.stderr).not.toContain('MDB_')
     expect(await start()).toBe(false)
     await member.waitForLog(`${file} is damaged`)
   },
 )
+
+test.each(listSeeds(1, 5))('an intact member reports no damage, with seed %d', async (seed) => {
+  await resetMember()
+  expect(await start()).toBe(true)
+  await checkReads(new SeededRandom(seed))
+  expect(member.isUp).toBe(true)
+  await member.end('SIGKILL')
+  expect(await start()).toBe(true)
+})
 
 test('a client gets the right value from another member', async () => {
   const three = await ProcessCluster.start(3)

@@ -6,7 +6,8 @@
  * records have no checksums of their own, because etcd defines their bytes and members compare them.
  *
  * Versions before 0.6 leave the seal as it is. If it is not that of the last transaction, the file is
- * taken as it is, and the next commit seals it.
+ * taken as it is, and the next commit seals it. lmdb-check.ts rules out that the seal is on an older
+ * copy of its page.
  */
 
 import { crc32 } from 'node:zlib'

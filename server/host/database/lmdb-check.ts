@@ -6,7 +6,9 @@
  *    The meta page with the later transaction is the current one.
  * 2. All pages of its B-trees must be valid. The file may end before its last page, since LMDB does
  *    not write pages that were allocated and freed in the same commit.
- * 3. The records must match the seal; see checksums.ts.
+ * 3. A lost write leaves an older page, which is valid in itself. But each commit of every release
+ *    writes the roots of the meta page's two B-trees, and no page is in use twice, or in use and free.
+ * 4. The records must match the seal; see checksums.ts.
  */
 
 import { setImmediate } from 'node:timers/promises'
@@ -83,7 +85,7 @@ function* checkTrees(
     if (!isValid) throw new DatabaseDamaged(path, detail)
   }
   yield* pages.walk(meta.freePages, false, (_, list) =>
-    check(isFreeList(list, meta.lastPage), 'its list of free pages is invalid'),
+    check(claimFreePages(pages, list), 'its list of free pages is invalid'),
   )
   const trees = new Map<string, Tree>()
   let seal: Buffer | undefined
@@ -92,6 +94,8 @@ function* checkTrees(
     if (isTable) trees.set(key.replace(/\0$/, ''), parseTree(value))
     else if (key === SEAL_KEY) seal = Buffer.from(value)
   })
+  pages.assertCurrent(meta.freePages)
+  pages.assertCurrent(meta.main)
   const tables = new Map<string, RecordSums>()
   for (const [name, tree] of trees) {
     const sums = new RecordSums()
@@ -108,15 +112,19 @@ function* checkTrees(
   return checksums
 }
 
-/** A list has its length, then page numbers. A negative number is the length of a run of pages. */
-function isFreeList(list: Buffer, lastPage: number): boolean {
+/**
+ * Claims the pages of a list, and returns whether the list is valid. It has its length, then page
+ * numbers. A negative number is the length of the run that starts at the next page, and 0 is a gap.
+ */
+function claimFreePages(pages: PageReader, list: Buffer): boolean {
   if (list.length < WORD_BYTES) return list.length === 0
   const count = readWord(list, 0)
   if ((count + 1) * WORD_BYTES > list.length) return false
-  for (let i = 1; i <= count; i++) {
+  for (let i = 1, runLength = 1; i <= count; i++) {
     const at = i * WORD_BYTES
     const entry = WORD_BYTES === 4 ? list.readInt32LE(at) : Number(list.readBigInt64LE(at))
-    if (Math.abs(entry) > lastPage) return false
+    if (entry > 0) pages.claim(entry, runLength)
+    runLength = entry < 0 ? -entry : 1
   }
   return true
 }

@@ -22,14 +22,16 @@ const WINDOWS_CODES: Readonly<Record<number, string>> = {
   1295: 'EDQUOT',
 }
 
-/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED, MDB_CURSOR_FULL and MDB_INCOMPATIBLE. */
-const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796, -30787, -30784])
+/**
+ * MDB_PAGE_NOTFOUND, MDB_CORRUPTED, MDB_CURSOR_FULL, MDB_INCOMPATIBLE and MDB_BAD_TXN. A batch reports
+ * the last one if any of its writes has met an invalid page, or the list of free pages is invalid.
+ */
+const DAMAGE_CODES: ReadonlySet<unknown> = new Set([-30797, -30796, -30787, -30784, -30782])
 
 /** Returns {@link DatabaseDamaged} if LMDB has met an invalid page, otherwise undefined. */
 export function toDamageError(path: string, cause: unknown): DatabaseDamaged | undefined {
   const { code, message } = Object(cause) as { code?: unknown; message?: unknown }
-  // A wrong flag of a record gives MDB_BAD_TXN, which has other causes too.
-  if (!DAMAGE_CODES.has(code) && !/Invalid dupdata flag/.test(String(message))) return undefined
+  if (!DAMAGE_CODES.has(code)) return undefined
   return new DatabaseDamaged(path, `a page that is in use has invalid contents (${message})`)
 }
 

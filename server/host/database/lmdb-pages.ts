@@ -73,6 +73,8 @@ export class PageReader {
   readonly #layout: FileLayout
   /** A buffer for each level of a B-tree. */
   readonly #buffers: Buffer[] = []
+  /** Has a 1 for each page that a B-tree or the list of free pages has claimed. */
+  readonly #claimed: Uint8Array
   readonly #extents = new Set<number>()
   #scratch = Buffer.allocUnsafeSlow(EXTENT_BYTES)
 
@@ -81,6 +83,25 @@ export class PageReader {
     this.#descriptor = descriptor
     this.#fileBytes = fileBytes
     this.#layout = layout
+    this.#claimed = new Uint8Array(layout.lastPage + 1)
+  }
+
+  /** Records that a run of pages is in use, or is free. No page may be claimed twice. */
+  claim(first: number, count: number): void {
+    for (let number = first; number < first + count; number++) {
+      if (this.#claimed[number] !== 0)
+        throw new DatabaseDamaged(this.#path, `it has an invalid reference to its page ${number}`)
+      this.#claimed[number] = 1
+    }
+  }
+
+  /** Checks that the last transaction has written the root of a B-tree, if the tree has one. */
+  assertCurrent({ depth, root }: Tree): void {
+    if (depth === 0) return
+    const header = Buffer.alloc(HEADER_BYTES)
+    this.#read(root, depth === 1 ? PAGE_FLAGS.leaf : PAGE_FLAGS.branch, header)
+    if (readWord(header, WORD_BYTES) !== this.#layout.transaction)
+      throw new DatabaseDamaged(this.#path, `the last write of its page ${root} is lost`)
   }
 
   /**
@@ -102,6 +123,7 @@ export class PageReader {
     this.#buffers[height] ??= Buffer.allocUnsafeSlow(pageBytes)
     const page = this.#buffers[height]
     this.#read(number, height === 1 ? PAGE_FLAGS.leaf : PAGE_FLAGS.branch, page)
+    this.claim(number, 1)
     const [lower, upper] = [page.readUInt16LE(FLAGS_AT + 2), page.readUInt16LE(FLAGS_AT + 4)]
     if (lower === 0 || lower > upper || HEADER_BYTES + upper > pageBytes)
       throw this.#invalid(number)
@@ -141,6 +163,7 @@ export class PageReader {
     if (bytes > count * pageBytes || first + count - 1 > lastPage) throw this.#invalid(first)
     if (bytes > this.#scratch.length) this.#scratch = Buffer.allocUnsafeSlow(bytes)
     this.#read(first, PAGE_FLAGS.overflow, this.#scratch.subarray(0, bytes))
+    this.claim(first, count)
     return this.#scratch.subarray(HEADER_BYTES, bytes)
   }
 

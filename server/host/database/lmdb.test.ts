@@ -14,7 +14,7 @@ import { setImmediate } from 'node:timers/promises'
 import { afterAll, describe, expect, test } from '@jest/globals'
 import { listSeeds } from '../../../test/support/depth.js'
 import { SeededRandom } from '../../../test/support/random.js'
-import type { Database, DatabaseReader } from './database.js'
+import type { Database, DatabaseReader, DatabaseWrite } from './database.js'
 import { LmdbDatabases } from './lmdb.js'
 import { checkDatabase } from './lmdb-check.js'
 
@@ -132,6 +132,52 @@ test.each(listSeeds(1, 20))(
   },
 )
 
+/** Returns a batch whose values differ from all earlier ones, and are sometimes large. */
+function drawBatch(random: SeededRandom): DatabaseWrite[] {
+  return Array.from({ length: random.between(1, 12) }, () => ({
+    table: random.pick(['a', 'b']),
+    key: `k${random.int(60)}`,
+    value: random.chance(0.2) ? undefined : random.bytes(random.chance(0.05) ? 2 * PAGE : 200),
+  }))
+}
+
+/** Returns a page without its transaction and its free space, which change no record. */
+function readContents(page: Buffer): string {
+  const [lower, upper] = [24 + page.readUInt16LE(20), 24 + page.readUInt16LE(22)]
+  return page.toString('latin1', 16, lower) + page.toString('latin1', upper)
+}
+
+test.each(listSeeds(1, 20))(
+  'an older copy of a page is damage exactly if the page is in use, with seed %d',
+  async (seed) => {
+    const [random, path] = [new SeededRandom(seed), await createDatabase(0)]
+    const database = await databases.open(path, ['a', 'b'])
+    const copies: Buffer[] = []
+    for (let i = 0; i < 20; i++) {
+      await database.write(drawBatch(random))
+      copies.push(readFileSync(path))
+    }
+    await database.close()
+    const intact = copies.pop()!
+    const check = (at: number, page: Buffer) => {
+      writeFileSync(path, Buffer.from(intact).fill(page, at, at + PAGE))
+      return checkDatabase(path).then(
+        () => 'intact',
+        ({ code }) => code,
+      )
+    }
+    for (let at = 2 * PAGE; at < intact.length; at += PAGE) {
+      const expected = await check(at, Buffer.alloc(PAGE, 0x5a))
+      const seen = new Set([readContents(intact.subarray(at, at + PAGE))])
+      for (const page of copies.map((copy) => copy.subarray(at, at + PAGE))) {
+        if (page.length === 0 || seen.has(readContents(page))) continue
+        seen.add(readContents(page))
+        expect([at, await check(at, page)]).toEqual([at, expected])
+      }
+    }
+  },
+)
+
 describe.each([
   ['a changed value', '<first>', '<fIrst>'],
   ['a key that has left its range', 'k1<first>', 'z1<first>'],
@@ -170,6 +216,16 @@ test('a wrong flag of a record in an open database is damage', async () => {
   const changed = readFileSync(path, 'latin1').replace('\0\0\x02\0k1', '\x04\0\x02\0k1')
   writeFileSync(path, changed, { encoding: 'latin1', flag: 'r+' })
   expect(() => [...database.entries('a')]).toThrow(`${path} is damaged`)
+  await database.close()
+})
+
+test('a commit that meets an invalid page reports damage', async () => {
+  const path = await createDatabase(3, 100)
+  const database = await databases.open(path, ['a', 'b'])
+  const content = readFileSync(path)
+  const at = Math.floor(content.indexOf(entry(2, 100).value) / PAGE) * PAGE
+  writeFileSync(path, content.fill(0, at, at + PAGE), { flag: 'r+' })
+  await expect(database.write([entry(1, 1), entry(2, 1)])).rejects.toThrow(`${path} is damaged`)
   await database.close()
 })
 
