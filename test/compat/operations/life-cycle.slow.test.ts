@@ -37,7 +37,7 @@ describeWithTools({ etcdctl }, 'a cluster under load', () => {
   let operator: Operator
   let load: CheckedLoad
   let m1: ProcessMember, m2: ProcessMember, m3: ProcessMember, m4: ProcessMember
-  let backup: { path: string; revision: number; kvs: unknown }
+  let backup: { path: string; kvs: { lease?: number }[] }
 
   beforeAll(async () => {
     cluster = await ProcessCluster.start(1)
@@ -62,7 +62,7 @@ describeWithTools({ etcdctl }, 'a cluster under load', () => {
 
   async function readAll(member: ProcessMember, revision = 0) {
     const args = ['get', '', '--prefix', `--rev=${revision}`, '--write-out=json']
-    return (JSON.parse(await operator.run(args, [member])) as { kvs: unknown[] }).kvs
+    return (JSON.parse(await operator.run(args, [member])) as Pick<typeof backup, 'kvs'>).kvs
   }
 
   step('grows to two members', async () => {
@@ -144,7 +144,7 @@ describeWithTools({ etcdctl }, 'a cluster under load', () => {
     const status = await conclave('snapshot', 'status', path, '--write-out=json')
     const { revision } = JSON.parse(status) as { revision: number }
     expect(revision).toBeGreaterThanOrEqual(before)
-    backup = { path, revision, kvs: await readAll(m3, revision) }
+    backup = { path, kvs: await readAll(m3, revision) }
     expect(backup.kvs).not.toHaveLength(0)
   })
 
@@ -181,19 +181,24 @@ describeWithTools({ etcdctl }, 'a cluster under load', () => {
     await Promise.all(cluster.members.map((member) => member.end('SIGKILL')))
     const members = [m1, m2, m3]
     const initialCluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()
+    const ranUntil = `--ran-until=${new Date().toISOString()}`
     for (const { name, dataDir, peerUrl } of members) {
       await rm(dataDir, { recursive: true })
       await conclave(
         ...['snapshot', 'restore', backup.path, `--name=${name}`, `--data-dir=${dataDir}`],
         ...[`--initial-cluster=${initialCluster}`, `--initial-advertise-peer-urls=${peerUrl}`],
+        ranUntil,
       )
     }
     for (const member of members) member.start()
     await cluster.leader()
     await operator.waitForVoters(...members)
+    // The load's leases expire, and the restore has compacted the history.
+    const withoutLeased = (kvs: typeof backup.kvs) => kvs.filter(({ lease }) => !lease)
+    for (const member of members)
+      expect(withoutLeased(await readAll(member))).toEqual(withoutLeased(backup.kvs))
     expect(await operator.run(['put', 'restored', 'yes'], [m1])).toBe('OK\n')
     for (const member of members) {
-      expect(await readAll(member, backup.revision)).toEqual(backup.kvs)
       expect(await operator.run(['get', 'restored'], [member])).toBe('restored\nyes\n')
     }
   })
