@@ -29,6 +29,7 @@ import {
 import { SeededRandom } from '../support/random.js'
 
 const BLOCK_BYTES = 4096
+const PAGE_SIZE_AT = 48
 const KEYS = 1_500
 
 let cluster: ProcessCluster
@@ -160,8 +161,7 @@ function corruptBlock(random: SeededRandom): void {
   closeSync(descriptor)
 }
 
-function loseWrite(random: SeededRandom): void {
-  const { start, bytes } = random.pick(olderBlocks)
+function putBack({ start, bytes }: (typeof olderBlocks)[number]): void {
   const descriptor = openSync(file, 'r+')
   writeSync(descriptor, bytes, 0, BLOCK_BYTES, start)
   closeSync(descriptor)
@@ -198,12 +198,15 @@ const defragmentAndRead: Read = async (client, signal) => {
 }
 
 /** Runs the reads in a random order, until the member ends. */
-async function checkReads(random: SeededRandom): Promise<void> {
+async function checkReads(
+  random: SeededRandom,
+  changing = [readFromLearner, defragmentAndRead],
+): Promise<void> {
   const [client, ended] = [connectTo(member), new AbortController()]
   cleanups.push(() => client.close())
   const waitForEnd = () => waitFor('the member to end', () => !member.isUp || ended.signal.aborted)
   const watching = waitForEnd().finally(() => ended.abort())
-  const others = [readFromLearner, defragmentAndRead].map((read) => ['keys', read] as const)
+  const others = changing.map((read) => ['keys', read] as const)
   try {
     for (const [name, read] of random.shuffle([...Object.entries(READS), ...others])) {
       const result = await read(client, ended.signal).catch(() => watching)
@@ -227,17 +230,22 @@ test.each(listSeeds(6, 40))(
   async (seed) => {
     const random = new SeededRandom(seed)
     await resetMember()
-    const [isRunning, damage] = [seed % 2 === 0, seed % 4 < 2 ? corruptBlock : loseWrite]
-    if (!isRunning) damage(random)
+    const isRunning = seed % 2 === 0
+    const older = seed % 4 < 2 ? undefined : random.pick(olderBlocks)
+    const damage = () => (older ? putBack(older) : corruptBlock(random))
+    if (!isRunning) damage()
     if (await start()) {
-      if (isRunning) damage(random)
+      if (isRunning) damage()
       await checkReads(random)
     }
     if (member.isUp || member.stderr.includes(`${file} is damaged`)) return
     // LMDB can end the process without a message, so the next start must have one.
     expect(member.stderr).not.toContain('MDB_')
-    expect(await start()).toBe(false)
-    await member.waitForLog(`${file} is damaged`)
+    if (!(await start())) return void (await member.waitForLog(`${file} is damaged`))
+    // An older meta page only undoes the last commit, which the log repeats.
+    expect(older?.start).toBeLessThan(2 * readFileSync(file).readUInt32LE(PAGE_SIZE_AT))
+    await checkReads(random, [])
+    expect(member.isUp).toBe(true)
   },
 )
 
