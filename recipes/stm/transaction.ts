@@ -115,8 +115,8 @@ export class Transaction<Out = unknown, In = Out> {
   /**
    * Puts a key on commit. Without `lease`, the key is detached from its previous lease.
    *
-   * Of a JSON value that the transaction has read, it writes only the changed fields. To replace
-   * such a value as a whole, {@link delete} the key first.
+   * If the transaction has read the key, it writes only the changed fields of a JSON value. To
+   * replace such a value as a whole, {@link delete} the key first.
    *
    * @throws {ConclaveError} `invalid-argument`, `too-many-operations`; `invalid-value`: the changed
    *   value would not be read back.

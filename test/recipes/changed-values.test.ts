@@ -100,6 +100,16 @@ const ROWS: Record<string, [string, Codec, Change, string?]> = {
   'refuses a change that would be ignored': ['{"s":900}', renamed, () => ({ ms: 5_000 })],
   'refuses a change that would be unreadable': ['{"n":"5"}', parsed, () => ({ n: 6 })],
   'refuses to edit a part of an element': ['[{"id":1,"x":1}]', rules, (one) => one.map(switchOn)],
+  'refuses to move a part of an object': [
+    '{"db":{"host":"a","port":1}}',
+    withSchema(({ db, old }) => ({ db: db && { host: db.host }, old })),
+    ({ db }) => ({ old: db }),
+  ],
+  'refuses to move it to another list': [
+    '[[{"id":1,"x":1}],[]]',
+    withSchema((lists) => lists.map((list: Value) => list.map(({ id }: Value) => ({ id })))),
+    ([todo]) => [[], [{ ...todo[0], id: 2 }]],
+  ],
   'refuses to round a number': [`{"id":${LARGE}}`, json(), switchOn],
 }
 
