@@ -25,6 +25,9 @@ const RELEASES = {
 /** The name of a release. */
 export type Release = keyof typeof RELEASES
 
+/** The release that can run beside this version. */
+export const LAST_RELEASE = Object.keys(RELEASES).at(-1) as Release
+
 /** Returns the releases from `oldest` on. */
 export function listReleases(oldest: Release): Release[] {
   const all = Object.keys(RELEASES) as Release[]

@@ -12,17 +12,21 @@ import {
   type ServerProgram,
 } from '../support/processes/process-cluster.js'
 import { conclave, runQuickly } from '../support/tools/own-command.js'
-import { buildRelease, type Release, sampleReleases } from './released-build.js'
+import { buildRelease, LAST_RELEASE, type Release, sampleReleases } from './released-build.js'
 
 /** The version of a member, a service or a command. Services need 0.3 or later. */
 export type Version = Release | 'today'
 
-/** Returns an upgrade from each of {@link sampleReleases} and a rollback to it, as rows of `test.each`. */
+/** A deploy from the last release, and one back to it, as rows of `test.each`. */
+export const DEPLOYS: [from: Version, to: Version][] = [
+  [LAST_RELEASE, 'today'],
+  ['today', LAST_RELEASE],
+]
+
+/** Returns the ways of stored data: from each of {@link sampleReleases}, and back to the last one. */
 export function listBothWays(oldest: Release): [from: Version, to: Version][] {
-  return sampleReleases(oldest).flatMap((release) => [
-    [release, 'today'],
-    ['today', release],
-  ])
+  const upgrades = sampleReleases(oldest).map((release): [Version, Version] => [release, 'today'])
+  return [...upgrades, ['today', LAST_RELEASE]]
 }
 
 /** Returns the program that runs a member. */

@@ -1,10 +1,10 @@
 /** A deployment changes the limit of a semaphore while a released version still uses it. */
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { connect } from '../../client/index.js'
-import { Semaphore } from '../../recipes/index.js'
-import { ProcessCluster } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, sampleReleases } from './released-build.js'
+import { connect } from '../../../client/index.js'
+import { Semaphore } from '../../../recipes/index.js'
+import { ProcessCluster } from '../../support/processes/process-cluster.js'
+import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
 
 describeReleased('a semaphore with a new limit', () => {
   let cluster: ProcessCluster
@@ -14,15 +14,15 @@ describeReleased('a semaphore with a new limit', () => {
   })
   afterAll(() => cluster?.stop())
 
-  test.each(sampleReleases('0.2'))('works beside %s', async (release) => {
-    const build = await buildRelease(release)
+  test('works beside the last release', async () => {
+    const build = await buildRelease(LAST_RELEASE)
     const { endpoints } = cluster
     const oldClient = (await build.importClient()).connect({ endpoints })
     const newClient = connect({ endpoints })
     try {
-      const old = new (await build.importRecipes()).Semaphore(oldClient, release, { limit: 2 })
+      const old = new (await build.importRecipes()).Semaphore(oldClient, 's', { limit: 2 })
       const two = await old.acquire({ permits: 2 })
-      const raised = new Semaphore(newClient, release, { limit: 3 })
+      const raised = new Semaphore(newClient, 's', { limit: 3 })
       const third = await raised.acquire()
       expect(await raised.tryAcquire()).toBeUndefined()
       const waiting = old.acquire()
@@ -30,7 +30,7 @@ describeReleased('a semaphore with a new limit', () => {
       await two.release()
       await waiting
       await third.release()
-      expect(await new Semaphore(newClient, release, { limit: 1 }).tryAcquire()).toBeUndefined()
+      expect(await new Semaphore(newClient, 's', { limit: 1 }).tryAcquire()).toBeUndefined()
       expect(await old.tryAcquire()).toBeDefined()
     } finally {
       oldClient.close()

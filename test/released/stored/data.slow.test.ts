@@ -5,11 +5,11 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import type { Client } from '../../client/index.js'
-import { Config, Counter, Cron, Queue, Sequence, Topic } from '../../recipes/index.js'
-import { type Server, startServer } from '../../server/index.js'
-import { connectPatiently } from '../support/client/patient.js'
-import { storedKeys } from './stored-keys.js'
+import type { Client } from '../../../client/index.js'
+import { Config, Counter, Cron, Queue, Sequence, Topic } from '../../../recipes/index.js'
+import { type Server, startServer } from '../../../server/index.js'
+import { connectPatiently } from '../../support/client/patient.js'
+import { storedKeys } from '../stored-keys.js'
 
 let directory: string
 let server: Server
@@ -17,7 +17,7 @@ let client: Client
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'conclave-released-'))
-  execFileSync('tar', ['xzf', 'test/released/data.tar.gz', '-C', directory])
+  execFileSync('tar', ['xzf', 'test/released/stored/data.tar.gz', '-C', directory])
   server = await startServer({
     name: 'released',
     dataDir: join(directory, 'data'),
@@ -34,7 +34,7 @@ afterAll(async () => {
 })
 
 test('every key has its value, revisions and lease', async () => {
-  const written = JSON.parse(await readFile('test/released/data.json', 'utf8')) as unknown
+  const written = JSON.parse(await readFile('test/released/stored/data.json', 'utf8')) as unknown
   expect(await storedKeys(client)).toEqual(written)
 })
 

@@ -1,19 +1,18 @@
-/** A `Coordinator` of version 0.2.0 beside today's, and the data that it has stored. */
+/** A `Coordinator` of the last release works beside today's. */
 
 import { createServer } from 'node:http'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { silentLog } from '../../client/host/log.js'
-import { Coordinator } from '../../recipes/index.js'
-import { cleanups } from '../support/cleanups.js'
-import { OUR_COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased } from './released-build.js'
-import { storedKeys } from './stored-keys.js'
+import { silentLog } from '../../../client/host/log.js'
+import { Coordinator } from '../../../recipes/index.js'
+import { cleanups } from '../../support/cleanups.js'
+import { OUR_COMMAND, ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
+import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
 
 /** Has the characters that keys escape. */
 const NAME = ['a/b,c@%', 7]
 
 async function open(version: string, { endpoints }: ProcessCluster, service = 'orders') {
-  const released = await (await buildRelease('0.2')).importRecipes()
+  const released = await (await buildRelease(LAST_RELEASE)).importRecipes()
   const Class = version === 'old' ? released.Coordinator : Coordinator
   const clientOptions = { log: silentLog, timeoutMs: 30_000 }
   const app = new Class({ service, instance: version, endpoints, clientOptions })
@@ -29,7 +28,7 @@ describeReleased('a released Coordinator and this one', () => {
   ])('on the %s server, with the %s Coordinator taking over', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
-      const server = from === 'old' ? (await buildRelease('0.2')).server : OUR_COMMAND
+      const server = from === 'old' ? (await buildRelease(LAST_RELEASE)).server : OUR_COMMAND
       cluster = await ProcessCluster.start(1, { server, flags: ['--storage=memory'] })
     })
     afterAll(() => cluster?.stop())
@@ -42,17 +41,6 @@ describeReleased('a released Coordinator and this one', () => {
       const next = second.lock(NAME, { shared })
       await held.release()
       expect((await next).fencingToken).toBeGreaterThan(held.fencingToken)
-    })
-
-    test('work on the client of the other version', async () => {
-      const [{ client }, other] = await openBoth()
-      const app = new (other.constructor as typeof Coordinator)({ service: 'mixed', client })
-      cleanups.push(() => app.close())
-      const queue = app.queue('mixed')
-      const received = new Promise((resolve) => queue.consume(({ value }) => resolve(value)))
-      const cron = await app.schedule('send', '@never', () => queue.enqueue('mail'))
-      await cron.trigger('send')
-      expect(await received).toBe('mail')
     })
 
     test('lead one after the other', async () => {
@@ -104,34 +92,5 @@ describeReleased('a released Coordinator and this one', () => {
       await callee.register({ server })
       expect(await (await caller.fetch('http://billing/invoices')).text()).toBe('/invoices')
     })
-  })
-
-  test('the keys, jobs and items of the released one open whole', async () => {
-    const { server } = await buildRelease('0.2')
-    const cluster = await ProcessCluster.start(1, { server })
-    cleanups.push(() => cluster.stop())
-    const declare = (app: Coordinator) =>
-      app.schedule('report', '0 3 29 2 *', () => {}, { timeZone: 'Europe/Berlin', data: [1] })
-    const [old, app] = [await open('old', cluster), await open('new', cluster)]
-    const oldCron = await declare(old)
-    await oldCron.trigger('report')
-    await waitFor('the run', async () => (await oldCron.history('report')).length === 1)
-    await oldCron.pause({ job: 'report', note: 'audit' })
-    const [[info], history] = [await oldCron.jobs(), await oldCron.history('report')]
-    const mails = old.queue<string>(NAME, { attemptsMax: 1 })
-    for (const id of ['dead', 'ready']) await mails.enqueue(id, { id })
-    await mails.enqueue('delayed', { id: 'delayed', delayMs: 3_600_000 })
-    await (await mails.receive()).nack()
-    await old.close()
-    const written = await storedKeys(app.client)
-
-    await cluster.members[0]!.end('SIGKILL')
-    cluster.members[0]!.start({ server: OUR_COMMAND })
-    expect(await storedKeys(app.client)).toEqual(written)
-    const cron = await declare(app)
-    expect(await cron.jobs()).toMatchObject([{ job: info!.job, paused: info!.paused }])
-    expect(await cron.history('report')).toEqual(history)
-    for (const id of ['dead', 'ready', 'delayed'])
-      expect(await app.queue(NAME).get(id)).toMatchObject({ state: id, value: id })
   })
 })

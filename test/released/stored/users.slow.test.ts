@@ -5,7 +5,6 @@ import { cleanups } from '../../support/cleanups.js'
 import { connectPatiently } from '../../support/client/patient.js'
 import { sampleCases } from '../../support/depth.js'
 import { isServed } from '../../support/tools/is-served.js'
-import { runInProcess } from '../../support/tools/own-command.js'
 import { FolderCluster } from '../folder-cluster.js'
 import { describeReleased } from '../released-build.js'
 import { listBothWays, runConclave, type Version } from '../versions.js'
@@ -75,21 +74,5 @@ describeReleased('a secured cluster', () => {
       expect(await listServed(leaked)).toEqual([false, false, false, false])
       expect(await listServed(copyAll())).toEqual([true, true])
     })
-  })
-})
-
-describeReleased('with a member of 0.3', () => {
-  test('doctor says that the limits are off, until its advice is followed', async () => {
-    const cluster = await FolderCluster.start('0.3')
-    await cluster.run('today', 'credentials', 'orders', '--max-keys=100')
-    const { folder, member } = cluster
-    const examine = async () =>
-      (await runInProcess(['doctor', `--endpoints=${member.endpoint}`, ...folder.toAdminFlags()]))
-        .stdout
-    expect(await examine()).toMatch(
-      /warning \[space\] cluster: users have no limits.*0\.4 or newer/s,
-    )
-    await cluster.restart('today', ['--isolate-users'])
-    expect(await examine()).not.toContain('no limits')
   })
 })

@@ -1,15 +1,15 @@
-/** A released version and this one share `once`, and the other methods that `Coordinator` got in 0.3. */
+/** The last release and this version share `once`, locks, limits, configurations and topics. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { getServer, listBothWays, startService } from '../versions.js'
+import { DEPLOYS, getServer, startService } from '../versions.js'
 
 /** Has the characters that keys escape. */
 const NAME = ['a/b,c@%', 7]
 
 describeReleased('a Coordinator', () => {
-  describe.each(listBothWays('0.3'))('of %s, with a member and a service of %s', (from, to) => {
+  describe.each(DEPLOYS)('of %s, with a member and a service of %s', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
       cluster = await ProcessCluster.start(1, {

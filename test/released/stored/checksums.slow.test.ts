@@ -3,9 +3,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
-import { connectPatiently } from '../support/client/patient.js'
-import { describeReleased, sampleReleases } from './released-build.js'
-import { getServer, startMember } from './versions.js'
+import { connectPatiently } from '../../support/client/patient.js'
+import { describeReleased, sampleReleases } from '../released-build.js'
+import { getServer, startMember } from '../versions.js'
 
 describeReleased('checksums', () => {
   test.each(sampleReleases('0.1-second'))(

@@ -1,7 +1,7 @@
 /**
  * Creates the data directory that `data.slow.test.ts` opens, by running a released version.
  *
- *     node dist/test/released/write-data.js BUILD DIRECTORY
+ *     node dist/test/released/stored/write-data.js BUILD DIRECTORY
  *
  * BUILD is the `dist` folder of the released version. The program writes two files to DIRECTORY:
  * `data.tar.gz`, the data directory of a member that was killed, and `data.json`, the keys that the
@@ -12,15 +12,15 @@ import { execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { findFreePorts } from '../../server/host/network/free-port.js'
-import { storedKeys } from './stored-keys.js'
+import { findFreePorts } from '../../../server/host/network/free-port.js'
+import { storedKeys } from '../stored-keys.js'
 
-type Client = typeof import('../../client/index.js')
-type Recipes = typeof import('../../recipes/index.js')
+type Client = typeof import('../../../client/index.js')
+type Recipes = typeof import('../../../recipes/index.js')
 
 const [build, directory] = process.argv.slice(2).map((path) => resolve(path))
 if (build === undefined || directory === undefined)
-  throw new Error('Usage: node dist/test/released/write-data.js BUILD DIRECTORY')
+  throw new Error('Usage: node dist/test/released/stored/write-data.js BUILD DIRECTORY')
 
 const load = (file: string) => import(pathToFileURL(join(build, file)).href)
 const { connect, op } = (await load('client/index.js')) as Client

@@ -1,4 +1,4 @@
-/** The records that 0.5 added mean the same to a release and to this version. */
+/** The records of running services mean the same to the last release and to this version. */
 
 import { createServer } from 'node:http'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
@@ -6,16 +6,15 @@ import { waitForAbort } from '../../../recipes/core/retry/abort.js'
 import type { Coordinator, RunContext } from '../../../recipes/index.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { getServer, importRecipes, listBothWays, startMember, startService } from '../versions.js'
+import { DEPLOYS, getServer, importRecipes, startService } from '../versions.js'
 
-const HOUR_MS = 3_600_000
 const LEAP_DAY = '0 3 29 2 *'
 /** A small cron group has five members: the nodes whose names have the greatest hashes. */
 const MEMBERS = [...'abcef']
 const STANDBY = 'd'
 
 describeReleased('the records of a service', () => {
-  describe.each(listBothWays('0.5'))('of %s, with a member and a service of %s', (from, to) => {
+  describe.each(DEPLOYS)('of %s, with a member and a service of %s', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
       const server = await getServer(to)
@@ -82,45 +81,6 @@ describeReleased('the records of a service', () => {
       expect(instances.pickable()).toMatchObject([{ id: from, metadata: { zone: 'a' } }])
       await callee.close()
       await waitFor('its removal', () => instances.pickable().length === 0)
-    })
-
-    test('keep skipped ticks, a first run and the end of a pause in a data directory', async () => {
-      const cluster = await startMember(from)
-      const read = async (version: typeof from) => {
-        const app = await startService(version, cluster)
-        const inspector = await inspect(version, app)
-        const { pausedUntilMs } = await inspector.queue('mails')
-        const { dropped } = await inspector.runs('slow')
-        await app.close()
-        // The ticks that the paused job misses grow with time.
-        return { pausedUntilMs, skipped: dropped.filter(({ cause }) => cause === 'overlap') }
-      }
-      let firstRuns = 0
-      const declare = (app: Coordinator) =>
-        app.schedule('index', LEAP_DAY, ({ data }) => data ?? firstRuns++, { firstRun: 'now' })
-      const first = await startService(from, cluster)
-      const inspector = await inspect(from, first)
-      await first.queue('mails').pause({ durationMs: HOUR_MS })
-      const cron = await declare(first)
-      await first.schedule('slow', '@every 100ms', ({ signal }) => waitForAbort(signal))
-      await waitFor('a skipped tick', async () => (await inspector.runs('slow')).dropped.length > 0)
-      await waitFor('the first run', async () => (await cron.history('index')).length > 0)
-      await cron.pause({ job: 'slow' })
-      await cron.cancel('slow')
-      await first.close()
-      const written = await read(from)
-      expect(written.pausedUntilMs).toEqual(expect.any(Number))
-      expect(written.skipped).not.toEqual([])
-
-      await cluster.members[0]!.end('SIGKILL')
-      cluster.members[0]!.start({ server: await getServer(to) })
-      await cluster.leader(true)
-      expect(await read(to)).toEqual(written)
-      // A second first run would start before the triggered one.
-      const next = await declare(await startService(to, cluster))
-      await next.trigger('index', { data: 'triggered' })
-      await waitFor('the next run', async () => (await next.history('index')).length > 1)
-      expect(firstRuns).toBe(1)
     })
   })
 })

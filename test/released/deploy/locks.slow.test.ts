@@ -1,18 +1,18 @@
-/** Clients of 0.2 and of today share a mutex and a semaphore while the leader is killed. */
+/** Clients of the last release and of today share a mutex and a semaphore while the leader is killed. */
 
 import { expect, test } from '@jest/globals'
-import { type Client, connect } from '../../client/index.js'
-import * as today from '../../recipes/index.js'
-import { etcdServer, ProcessCluster } from '../support/processes/process-cluster.js'
-import { describeWithTools } from '../support/skip.js'
-import { findEtcd } from '../support/tools/find-tool.js'
-import { buildRelease, describeReleased } from './released-build.js'
+import { type Client, connect } from '../../../client/index.js'
+import * as today from '../../../recipes/index.js'
+import { etcdServer, ProcessCluster } from '../../support/processes/process-cluster.js'
+import { describeWithTools } from '../../support/skip.js'
+import { findEtcd } from '../../support/tools/find-tool.js'
+import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
 
 const ROUNDS = 5
 const LIMIT = 4
 
 async function share(cluster: ProcessCluster): Promise<void> {
-  const build = await buildRelease('0.2')
+  const build = await buildRelease(LAST_RELEASE)
   const [oldApi, released] = [await build.importClient(), await build.importRecipes()]
   const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 }
   const fleet = Array.from({ length: 9 }, (_, i): [typeof today, Client] =>

@@ -1,20 +1,19 @@
-/** A released version and this one read each other's jobs, and run them together. */
+/** The last release and this version run their jobs together. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import type { Coordinator, Cron, JobHandler, JobOptions } from '../../../recipes/index.js'
+import type { Coordinator, Cron } from '../../../recipes/index.js'
 import { sampleCases } from '../../support/depth.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { getServer, listBothWays, startService } from '../versions.js'
+import { DEPLOYS, getServer, startService } from '../versions.js'
 
-const HOUR_MS = 3_600_000
 const LEAP_DAY = '0 3 29 2 *'
 
 const waitForRuns = (cron: Cron, job: string, count: number) =>
   waitFor(`${count} runs of ${job}`, async () => (await cron.history(job)).length >= count)
 
 describeReleased('the jobs of a service', () => {
-  describe.each(listBothWays('0.4'))('of %s, with a member and a service of %s', (from, to) => {
+  describe.each(DEPLOYS)('of %s, with a member and a service of %s', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
       const server = await getServer(to)
@@ -23,46 +22,10 @@ describeReleased('the jobs of a service', () => {
     afterAll(() => cluster?.stop())
     const startBoth = () => Promise.all([startService(from, cluster), startService(to, cluster)])
 
-    test('keep their options, pauses, history and waiting retries', async () => {
-      const fail = () => Promise.reject(new RangeError('no paper'))
-      const jobs: Record<string, [JobHandler, JobOptions]> = {
-        done: [({ log }) => log('sent'), { timeZone: 'Europe/Berlin', data: { a: [1] } }],
-        failed: [fail, { attemptsMax: 2, backoffMinMs: 1, pauseOnFailure: true }],
-        slow: [({ signal }) => waitFor('the limit', () => signal.aborted), { handlerTimeoutMs: 1 }],
-        retrying: [fail, { attemptsMax: 2, backoffMinMs: HOUR_MS }],
-      }
-      const names = Object.keys(jobs)
-      const declare = async (app: Coordinator) => {
-        const calls = Object.entries(jobs).map(([name, job]) =>
-          app.schedule(name, LEAP_DAY, ...job),
-        )
-        return (await Promise.all(calls))[0]!
-      }
-      const read = async (cron: Cron) => ({
-        jobs: (await cron.jobs()).map(({ nodes: _, ...job }) => job),
-        runs: await Promise.all(names.map((name) => cron.history(name))),
-      })
-      const [first, second] = await startBoth()
-      const old = await declare(first)
-      for (const name of names) await old.trigger(name)
-      for (const name of ['done', 'failed', 'slow']) await waitForRuns(old, name, 1)
-      await waitFor('the retry', async () => (await old.jobs()).some(({ waiting }) => waiting > 0))
-      await old.pause({ job: 'done', note: 'audit' })
-      await old.close()
-      const written = await read(old)
-      expect(written.jobs).toMatchObject([
-        { paused: { note: 'audit' } },
-        { paused: { paused: true } },
-        { waiting: 1 },
-        { paused: undefined },
-      ])
-      expect(await read(await declare(second))).toMatchObject(written)
-    })
-
     const cases = sampleCases([false, true], 1)
     test.each(cases)('run each tick once during a deploy, shared: %s', async (shared) => {
       const ticks = new Map<string, number[]>(['a', 'b', 'c', 'd'].map((name) => [name, []]))
-      const options = { shared, catchUp: 'all', overlap: 'bufferAll' } as const
+      const options = { shared, catchUp: 'all', overlap: 'buffer-all' } as const
       const declare = async (app: Coordinator) => {
         for (const [name, list] of ticks)
           await app.schedule(name, '@every 250ms', (run) => list.push(run.scheduledMs), options)
@@ -84,7 +47,7 @@ describeReleased('the jobs of a service', () => {
 
     test('run each tick once while many instances are replaced, and then rolled back', async () => {
       const ticks: number[] = []
-      const options = { catchUp: 'all', overlap: 'bufferAll' } as const
+      const options = { catchUp: 'all', overlap: 'buffer-all' } as const
       let count = 0
       const start = async (version: typeof from) => {
         const app = await startService(version, cluster, {}, `i${count++}`)

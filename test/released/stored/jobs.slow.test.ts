@@ -1,0 +1,104 @@
+import { describe, expect, test } from '@jest/globals'
+import { waitForAbort } from '../../../recipes/core/retry/abort.js'
+import type { Coordinator, Cron, JobHandler, JobOptions } from '../../../recipes/index.js'
+import { waitFor } from '../../support/processes/process-cluster.js'
+import { describeReleased } from '../released-build.js'
+import {
+  getServer,
+  importRecipes,
+  listBothWays,
+  startMember,
+  startService,
+  type Version,
+} from '../versions.js'
+
+const HOUR_MS = 3_600_000
+const LEAP_DAY = '0 3 29 2 *'
+
+const waitForRuns = (cron: Cron, job: string, count: number) =>
+  waitFor(`${count} runs of ${job}`, async () => (await cron.history(job)).length >= count)
+
+const inspect = async (version: Version, { client }: Coordinator) =>
+  new (await importRecipes(version)).Inspector(client)
+
+describeReleased('the jobs of a service', () => {
+  describe.each(listBothWays('0.4'))('of %s, on %s', (from, to) => {
+    test('keep their options, pauses, history and waiting retries', async () => {
+      const fail = () => Promise.reject(new RangeError('no paper'))
+      const jobs: Record<string, [JobHandler, JobOptions]> = {
+        done: [({ log }) => log('sent'), { timeZone: 'Europe/Berlin', data: { a: [1] } }],
+        failed: [fail, { attemptsMax: 2, backoffMinMs: 1, pauseOnFailure: true }],
+        slow: [({ signal }) => waitFor('the limit', () => signal.aborted), { handlerTimeoutMs: 1 }],
+        retrying: [fail, { attemptsMax: 2, backoffMinMs: HOUR_MS }],
+      }
+      const names = Object.keys(jobs)
+      const declare = async (app: Coordinator) => {
+        const calls = Object.entries(jobs).map(([name, job]) =>
+          app.schedule(name, LEAP_DAY, ...job),
+        )
+        return (await Promise.all(calls))[0]!
+      }
+      const read = async (cron: Cron) => ({
+        jobs: (await cron.jobs()).map(({ nodes: _, ...job }) => job),
+        runs: await Promise.all(names.map((name) => cron.history(name))),
+      })
+      const cluster = await startMember(from, '--storage=memory')
+      const [first, second] = [await startService(from, cluster), await startService(to, cluster)]
+      const old = await declare(first)
+      for (const name of names) await old.trigger(name)
+      for (const name of ['done', 'failed', 'slow']) await waitForRuns(old, name, 1)
+      await waitFor('the retry', async () => (await old.jobs()).some(({ waiting }) => waiting > 0))
+      await old.pause({ job: 'done', note: 'audit' })
+      await old.close()
+      const written = await read(old)
+      expect(written.jobs).toMatchObject([
+        { paused: { note: 'audit' } },
+        { paused: { paused: true } },
+        { waiting: 1 },
+        { paused: undefined },
+      ])
+      expect(await read(await declare(second))).toMatchObject(written)
+    })
+  })
+
+  describe.each(listBothWays('0.5'))('of %s, on %s', (from, to) => {
+    test('keep skipped ticks, a first run and the end of a pause in a data directory', async () => {
+      const cluster = await startMember(from)
+      const read = async (version: typeof from) => {
+        const app = await startService(version, cluster)
+        const inspector = await inspect(version, app)
+        const { pausedUntilMs } = await inspector.queue('mails')
+        const { dropped } = await inspector.runs('slow')
+        await app.close()
+        // The ticks that the paused job misses grow with time.
+        return { pausedUntilMs, skipped: dropped.filter(({ cause }) => cause === 'overlap') }
+      }
+      let firstRuns = 0
+      const declare = (app: Coordinator) =>
+        app.schedule('index', LEAP_DAY, ({ data }) => data ?? firstRuns++, { firstRun: 'now' })
+      const first = await startService(from, cluster)
+      const inspector = await inspect(from, first)
+      await first.queue('mails').pause({ durationMs: HOUR_MS })
+      const cron = await declare(first)
+      await first.schedule('slow', '@every 100ms', ({ signal }) => waitForAbort(signal))
+      await waitFor('a skipped tick', async () => (await inspector.runs('slow')).dropped.length > 0)
+      await waitFor('the first run', async () => (await cron.history('index')).length > 0)
+      await cron.pause({ job: 'slow' })
+      await cron.cancel('slow')
+      await first.close()
+      const written = await read(from)
+      expect(written.pausedUntilMs).toEqual(expect.any(Number))
+      expect(written.skipped).not.toEqual([])
+
+      await cluster.members[0]!.end('SIGKILL')
+      cluster.members[0]!.start({ server: await getServer(to) })
+      await cluster.leader(true)
+      expect(await read(to)).toEqual(written)
+      // A second first run would start before the triggered one.
+      const next = await declare(await startService(to, cluster))
+      await next.trigger('index', { data: 'triggered' })
+      await waitFor('the next run', async () => (await next.history('index')).length > 1)
+      expect(firstRuns).toBe(1)
+    })
+  })
+})
