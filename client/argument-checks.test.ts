@@ -52,7 +52,7 @@ const WRONG_ARGUMENTS: Readonly<Record<string, readonly Wrong[]>> = {
   'kv.update': [
     [/^change /, (x) => kv.update('k', x)],
     [/^The value/, (x) => kv.update('k', () => x)],
-    [/^The number of attempts/, (x) => kv.update('k', () => 'v', { attempts: x })],
+    [/^The number of attempts/, (x) => kv.update('k', () => 'v', { attemptsMax: x })],
   ],
   'kv.compact': [
     [/^The revision/, (x) => kv.compact(x)],

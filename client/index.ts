@@ -34,14 +34,6 @@ export type { TokenCredentials } from './connection/fixed-token.js'
 export type { TlsSettings } from './connection/tls-settings.js'
 export type { Credentials } from './connection/tokens.js'
 export {
-  encodeValue,
-  goDurationMs,
-  leavable,
-  randomId,
-  schemaCheck,
-  TypedEvents,
-} from './deprecated.js'
-export {
   ConclaveError,
   type ConclaveErrorOptions,
   type ErrorCode,

@@ -62,33 +62,19 @@ export type {
   CatchUp,
   CronJob,
   JobAfter,
-  JobRecord,
   NodeTags,
   OverlapOption,
-  OverlapPolicy,
-  RetryPolicy,
 } from './cron/store/job.js'
 export type { JobInfo, RunningRun } from './cron/store/job-info.js'
 export type { TriggerOptions } from './cron/store/manual.js'
 export type { PauseOptions } from './cron/store/pauses.js'
 export type {
-  LaneState,
-  PauseRecord,
   RunCause,
   RunOutcome,
   RunRecord,
 } from './cron/store/records.js'
 export type { CronEvents, StartedRun } from './cron/worker/events.js'
 export type { JobHandler, RunContext } from './cron/worker/run-context.js'
-export {
-  type Check,
-  type Checking,
-  type CheckOptions,
-  type Missed,
-  Picked,
-  type Recovered,
-  type StopOptions,
-} from './deprecated.js'
 export {
   type InspectListOptions,
   type InspectOptions,

@@ -6,18 +6,10 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
 
-/** The `@internal` members that releases have published, by class or interface. Never add one. */
-const RELEASED = JSON.parse(
-  await readFile(new URL('released-internals.json', import.meta.url), 'utf8'),
-)
-
-const DEPRECATION =
-  '    /** @deprecated Not part of the API. It stays for programs that use it. */\n'
-const OWNER = /^(?:export )?(?:declare )?(?:abstract )?(?:class|interface) (\w+).*?^\}/gms
+const OWNER = /^(?:export )?(?:declare )?(?:abstract )?(?:class|interface) .*?^\}/gms
 const INTERNAL_PARAMETER = /,\s*\/\*\* @internal \*\/ \w+\?: \w+/g
 /** A doc comment, and the member after it with the further lines of its type. */
 const MEMBER = /^ {4}(\/\*\*(?:(?!\*\/)[\s\S])*\*\/)\n(.*\n(?: {4}[ })\]].*\n)*)/gm
-const NAME = /(?:(?:protected|static|abstract|readonly|get|set) )*(\w+)/
 
 /** Copies the declarations that the entry points need from the compiler's folder `dist` to `dir`. */
 export async function writeDeclarations(entries, dist, dir) {
@@ -49,12 +41,11 @@ function toStructural(declarations) {
   return declarations.replace(/^ *(#private|import '[^']+');\n/gm, '')
 }
 
-/** Deprecates the `@internal` members that are released, and removes the others. */
+/** Removes the `@internal` parameters and members. */
 function hideInternals(declarations) {
-  return declarations.replace(INTERNAL_PARAMETER, '').replace(OWNER, (body, owner) =>
-    body.replace(MEMBER, (all, comment, member) => {
-      if (!comment.includes('@internal')) return all
-      return RELEASED[owner]?.includes(NAME.exec(member)[1]) ? DEPRECATION + member : ''
-    }),
-  )
+  return declarations
+    .replace(INTERNAL_PARAMETER, '')
+    .replace(OWNER, (body) =>
+      body.replace(MEMBER, (all, comment) => (comment.includes('@internal') ? '' : all)),
+    )
 }

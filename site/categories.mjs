@@ -20,11 +20,10 @@ const FOLDERS = {
 const LOW_LEVEL_FILES = /^recipes\/cron\/(gojob|run-coordinator)/
 
 /** TypeDoc's option `categoryOrder`. */
-export const CATEGORY_ORDER = [...Object.keys(FOLDERS), 'Low-level', 'Deprecated']
+export const CATEGORY_ORDER = [...Object.keys(FOLDERS), 'Low-level']
 
-function findCategory(exported, file) {
-  if (exported.isDeprecated()) return 'Deprecated'
-  if (exported.name.startsWith('Lane') || LOW_LEVEL_FILES.test(file)) return 'Low-level'
+function findCategory(file) {
+  if (LOW_LEVEL_FILES.test(file)) return 'Low-level'
   const folder = file.split('/')[1]
   return Object.keys(FOLDERS).find((title) => FOLDERS[title].includes(folder)) ?? 'Low-level'
 }
@@ -34,7 +33,7 @@ export function addCategories(app) {
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const exported of project.getChildByName(['conclave/recipes']).children) {
       const file = project.getSymbolIdFromReflection(exported)?.packagePath ?? ''
-      const text = findCategory(exported, file)
+      const text = findCategory(file)
       const owner = exported.signatures?.[0] ?? exported
       owner.comment ??= new Comment()
       owner.comment.blockTags.push(new CommentTag('@category', [{ kind: 'text', text }]))

@@ -114,7 +114,7 @@ describe.each([1, 3])('with %i members', (size) => {
     cron.on('retried', ({ record }) => calls.add(record.attempt))
     cron.on('finished', ({ attempt }) => calls.add(attempt))
     await cron.start()
-    await cron.put({ name: 'report', retry: RETRY })
+    await cron.put({ name: 'report', ...RETRY })
     await cron.trigger('report')
     for (const count of [1, 2]) {
       await calls.reach(count)

@@ -30,7 +30,7 @@ describe('the clock', () => {
 
   test('skips jitter and the delays of retries, and returns the failure', async () => {
     const { app, clock } = await start()
-    const options = { jitterMs: 3_600_000, retry: { attemptsMax: 3, backoffMinMs: 60_000 } }
+    const options = { jitterMs: 3_600_000, attemptsMax: 3, backoffMinMs: 60_000 }
     void app.schedule(['report', 1], '@daily', () => Promise.reject(new Error('no ink')), options)
     const { outcome, attempt, error } = await clock.runNext(['report', 1])
     expect({ outcome, attempt }).toEqual({ outcome: 'failure', attempt: 3 })

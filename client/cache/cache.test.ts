@@ -170,7 +170,7 @@ describe('a cache whose watch stream breaks', () => {
     const { cache, clock, members, stream, watchId } = await createReadyCache(kv('k/a', 1))
     const received: string[] = []
     cache.on('disconnected', () => received.push('disconnected'))
-    cache.on('resumed', () => received.push('resumed'))
+    cache.on('reconnected', () => received.push('reconnected'))
     stream.send({ watchId, events: [put('k/b', 15)] })
     await flushPromises()
     stream.fail(etcdErrors.stopped.error())
@@ -180,7 +180,7 @@ describe('a cache whose watch stream breaks', () => {
     const [resumed] = members[1]!.watches[0]!.received
     expect(resumed!.createRequest!.startRevision).toBe(16)
     await flushPromises()
-    expect(received).toEqual(['disconnected', 'resumed'])
+    expect(received).toEqual(['disconnected', 'reconnected'])
   })
 
   test('lists its range again if the changes it missed have been compacted', async () => {

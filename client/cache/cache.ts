@@ -60,7 +60,6 @@ const CACHE_EVENTS: Known<keyof CacheEvents> = {
   relisted: true,
   disconnected: true,
   reconnected: true,
-  resumed: true,
   error: true,
   end: true,
 }
@@ -287,7 +286,6 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
       onResumed: () => {
         this.#catchUp.forgetServer()
         this.#events.emit('reconnected', { afterMs: this.#clock.now() - sinceMs })
-        this.#events.emit('resumed', undefined)
       },
     }
   }

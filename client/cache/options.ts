@@ -119,8 +119,6 @@ export interface CacheEvents<T = KeyValue> {
   readonly disconnected: ConclaveError
   /** A member is sending changes again, starting with those that the cache missed. */
   readonly reconnected: Reconnected
-  /** @deprecated Use `reconnected`. */
-  readonly resumed: undefined
   /** The cache has failed. Reads throw this error from now on. */
   readonly error: ConclaveError
   /** The cache has failed or been closed. This is the last event. */

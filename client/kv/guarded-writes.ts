@@ -5,7 +5,6 @@
 
 import type { Calls } from '../calls/calls.js'
 import { toCount, toPositiveCount } from '../checks.js'
-import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { type Bytes, describeKey, toKey } from './bytes.js'
@@ -103,12 +102,8 @@ export async function updateKey(
   change: (current: KeyValue | null) => Bytes | undefined | Promise<Bytes | undefined>,
   options: RequestOptions & UpdateOptions,
 ): Promise<UpdateResult> {
-  const { attempts, attemptsMax = attempts === undefined ? ATTEMPTS_MAX : attempts } = options
+  const { attemptsMax = ATTEMPTS_MAX } = options
   toPositiveCount(attemptsMax, 'number of attempts')
-  if (attempts !== undefined && attempts !== attemptsMax)
-    throw invalidArgument(
-      `attemptsMax is ${attemptsMax}, but its former name attempts is ${describeValue(attempts)}. Pass only attemptsMax.`,
-    )
   let prev = await read()
   for (let attempt = 1; ; attempt++) {
     const value = await change(prev)

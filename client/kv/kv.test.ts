@@ -385,25 +385,22 @@ describe('a conditional write', () => {
     expect((await kv.get('a'))?.version).toBe(1)
   })
 
-  test.each([{ attemptsMax: 5 }, { attempts: 5 }, { attemptsMax: 5, attempts: 5 }])(
-    'fails with conflict if the key changes on every attempt: %j',
-    async (options) => {
-      const { kv } = client
-      let tries = 0
-      const error = await expectFailure(
-        kv.update(
-          'a',
-          async () => {
-            await kv.put('a', `${++tries}`)
-            return 'mine'
-          },
-          options,
-        ),
-      )
-      expect([error.code, tries]).toEqual(['conflict', 5])
-      expect((await kv.get('a'))?.text()).toBe('5')
-    },
-  )
+  test('fails with conflict if the key changes on every attempt', async () => {
+    const { kv } = client
+    let tries = 0
+    const error = await expectFailure(
+      kv.update(
+        'a',
+        async () => {
+          await kv.put('a', `${++tries}`)
+          return 'mine'
+        },
+        { attemptsMax: 5 },
+      ),
+    )
+    expect([error.code, tries]).toEqual(['conflict', 5])
+    expect((await kv.get('a'))?.text()).toBe('5')
+  })
 
   test('is retried if the key is deleted or re-created in the meantime', async () => {
     const { kv } = client
@@ -456,8 +453,7 @@ describe('argument checks', () => {
     ['a stream with countOnly', () => kv.stream('a', { countOnly: true } as never)],
     ['a compaction at revision 0', () => kv.compact(0)],
     ['a replacement of revision 0', () => kv.replace('a', 'v', 0)],
-    ['two numbers of attempts', () => kv.update('a', () => 'v', { attemptsMax: 2, attempts: 3 })],
-    ['an update with 0 attempts', () => kv.update('a', () => 'v', { attempts: 0 })],
+    ['an update with 0 attempts', () => kv.update('a', () => 'v', { attemptsMax: 0 })],
     ['an update of an empty key', () => kv.update('', () => 'v')],
     ['a codec without functions', () => kv.withCodec({} as never)],
     [
@@ -471,7 +467,7 @@ describe('argument checks', () => {
     ['a reserved metadata name', () => client.kv.get('a', { metadata: { 'grpc-timeout': '1S' } })],
     ['binary metadata', () => client.kv.put('a', 'v', { metadata: { 'x-bin': 'v' } })],
     ['metadata that is not ASCII', () => client.kv.put('a', 'v', { metadata: { x: 'ü' } })],
-    ['filters that are not an array', () => client.watch('a', { filters: 'noPut' as never })],
+    ['filters that are not an array', () => client.watch('a', { filters: 'no-put' as never })],
     ['a lease without a TTL', () => client.lease.keepAlive({ id: 7n } as never)],
     ['a missing lease', () => client.lease.keepAlive(undefined as never)],
     ['a missing endpoint', () => client.maintenance.defragment(undefined as never)],

@@ -106,8 +106,6 @@ export interface GuardedOptions {
 export interface UpdateOptions extends GuardedOptions {
   /** Maximum number of attempts, after which the update fails with `conflict`. Default 64. */
   readonly attemptsMax?: number
-  /** @deprecated Use `attemptsMax`. */
-  readonly attempts?: number
 }
 
 /** Options for `kv.delete`. */

@@ -64,7 +64,7 @@ export const KV_NAMES = Object.freeze({
   create: withRequestNames<{ lease: unknown } & TtlOptions>({ lease: true, ttlSeconds: true }),
   delete: withRequestNames<DeleteOptions>(DELETE),
   guarded: withRequestNames<{ lease: unknown }>({ lease: true }),
-  update: withRequestNames<UpdateOptions>({ lease: true, attemptsMax: true, attempts: true }),
+  update: withRequestNames<UpdateOptions>({ lease: true, attemptsMax: true }),
   compact: withRequestNames<{ physical: unknown }>({ physical: true }),
 })
 

@@ -240,7 +240,7 @@ describe('no reset is reported', () => {
     })
 
     test.each<[string, WatchOptions]>([
-      ['omits deletions', { filters: ['noDelete'] }],
+      ['omits deletions', { filters: ['no-delete'] }],
       ['gets the put at the end of a fragment', { fragment: true }],
     ])('if a watch %s', async (_, options) => {
       const sim = await createClient()

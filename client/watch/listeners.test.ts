@@ -70,7 +70,7 @@ const listen = (watcher: Watcher): string[] => {
       ),
     )
     .on('disconnected', (error) => received.push(`disconnected ${error.code}`))
-    .on('resumed', (revision) => received.push(`resumed ${revision}`))
+    .on('reconnected', ({ revision }) => received.push(`resumed ${revision}`))
     .on('error', (error) => received.push(`error ${error.code}`))
     .on('end', () => received.push('end'))
   return received
@@ -244,7 +244,7 @@ describe("a watch with onCompacted: 'relist'", () => {
     const [first, second] = members
     confirmWatches(first!, 10)
     serveKeys(first!, 10, [kv('a', 3)])
-    const options = { onCompacted: 'relist', filters: ['noPut'] } as const
+    const options = { onCompacted: 'relist', filters: ['no-put'] } as const
     const watcher = client.watch({ prefix: '' }, options)
     const received = listen(watcher)
     await watcher.created

@@ -22,8 +22,8 @@ export interface WatchOptions {
   readonly startRevision?: number
   /** Whether to report the previous key-value pair of each change. */
   readonly prevKv?: boolean
-  /** `no-put` or `no-delete`, also spelled `noPut` and `noDelete`. The server applies them. */
-  readonly filters?: readonly ('no-put' | 'no-delete' | 'noPut' | 'noDelete')[]
+  /** `no-put` or `no-delete`. The server applies them. */
+  readonly filters?: readonly ('no-put' | 'no-delete')[]
   /** Whether to request progress notifications (empty batches) while nothing changes. */
   readonly progressNotify?: boolean
   /** Whether the server may split a large revision into several messages. The client joins them. */
@@ -157,8 +157,8 @@ function toFilters(filters: WatchOptions['filters']): readonly FilterType[] {
 }
 
 function toFilter(filter: string): FilterType {
-  if (filter === 'no-put' || filter === 'noPut') return FilterType.NOPUT
-  if (filter === 'no-delete' || filter === 'noDelete') return FilterType.NODELETE
+  if (filter === 'no-put') return FilterType.NOPUT
+  if (filter === 'no-delete') return FilterType.NODELETE
   throw invalidArgument(`The filter must be 'no-put' or 'no-delete', not ${describeValue(filter)}.`)
 }
 

@@ -34,8 +34,6 @@ export interface WatcherEvents {
   readonly disconnected: ConclaveError
   /** After `disconnected`, a member has resumed the watch from `revision`. */
   readonly reconnected: Reconnected & { readonly revision: number }
-  /** @deprecated Use `reconnected`. */
-  readonly resumed: number
   /** The watch has failed; `end` follows. */
   readonly error: ConclaveError
   /** The watch has failed or been closed. This is the last event. */
@@ -51,7 +49,6 @@ const WATCHER_EVENTS: Known<keyof WatcherEvents> = {
   compacted: true,
   disconnected: true,
   reconnected: true,
-  resumed: true,
   error: true,
   end: true,
 }
@@ -271,7 +268,6 @@ export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDispos
   onResumed(revision: number): void {
     const afterMs = this.#clock.now() - this.#disconnectedAtMs
     this.#events?.emit('reconnected', { afterMs, revision })
-    this.#events?.emit('resumed', revision)
   }
 
   /** @internal Adds complete revisions. Returns false if the buffer is full. */

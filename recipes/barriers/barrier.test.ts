@@ -92,14 +92,14 @@ describe('a barrier', () => {
   test('rejects a wait that times out or is aborted', async () => {
     const { barrier } = createWorker('a')
     await sim.settle(barrier.hold())
-    expect(await sim.failure(barrier.wait({ timeoutMs: 300 }))).toMatchObject({
+    expect(await sim.failure(barrier.wait({ waitMs: 300 }))).toMatchObject({
       code: 'deadline-exceeded',
     })
     const controller = new AbortController()
     const wait = barrier.wait({ signal: controller.signal })
     controller.abort()
     expect(await sim.failure(wait)).toMatchObject({ code: 'cancelled' })
-    expect(await sim.failure(barrier.wait({ timeoutMs: 0 }))).toMatchObject({
+    expect(await sim.failure(barrier.wait({ waitMs: -1 }))).toMatchObject({
       code: 'invalid-argument',
     })
   })

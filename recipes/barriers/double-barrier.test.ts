@@ -110,7 +110,7 @@ describe('entering', () => {
 
   test('stops after a timeout or an abort, and frees the place', async () => {
     const [a, b, c] = await createParticipants(3, 2)
-    expect(await sim.failure(a!.barrier.enter({ timeoutMs: 300 }))).toMatchObject({
+    expect(await sim.failure(a!.barrier.enter({ waitMs: 300 }))).toMatchObject({
       code: 'deadline-exceeded',
     })
     const controller = new AbortController()
@@ -130,7 +130,7 @@ describe('entering', () => {
     const first = await startEntering(a!, { signal: controller.signal })
     // The last participant has joined, and its request to start the round is in flight.
     void b!.worker.injectFault('Txn', 'answerLost')
-    const opening = b!.barrier.enter({ timeoutMs: 3_000 })
+    const opening = b!.barrier.enter({ waitMs: 3_000 })
     await sim.run(20)
     controller.abort()
     const [one, two] = await sim.settle(Promise.allSettled([first.done, opening]))
@@ -244,7 +244,7 @@ describe('leaving', () => {
   test.each([0, 1])('removes participant %d even if its wait times out', async (late) => {
     const participants = await createParticipants(2)
     await enterAll(participants)
-    const failed = await sim.failure(participants[late]!.barrier.leave({ timeoutMs: 300 }))
+    const failed = await sim.failure(participants[late]!.barrier.leave({ waitMs: 300 }))
     expect(failed).toMatchObject({ code: 'deadline-exceeded' })
     expect(await sim.settle(participants[late]!.barrier.participants())).toHaveLength(1)
     await sim.settle(participants[1 - late]!.barrier.leave())
@@ -283,7 +283,7 @@ describe('after a network fault', () => {
   test('a request that is applied after its participant gave up does not fill the place', async () => {
     const [a, b, c] = await createParticipants(3, 2)
     const sent = a!.worker.injectFault('Txn', 'arrivesLate')
-    const failed = sim.failure(a!.barrier.enter({ timeoutMs: 300 }))
+    const failed = sim.failure(a!.barrier.enter({ waitMs: 300 }))
     const arrive = await sent
     await failed
     await sim.run(2_000)
@@ -298,7 +298,7 @@ describe('after a network fault', () => {
 
   test('a participant that timed out while disconnected withdraws once it is connected again', async () => {
     const [a, b] = await createParticipants(2)
-    const first = await startEntering(a!, { timeoutMs: 1_000 })
+    const first = await startEntering(a!, { waitMs: 1_000 })
     sim.cut(a!.worker)
     expect(await sim.failure(first.done)).toMatchObject({ code: 'deadline-exceeded' })
     sim.heal()

@@ -119,7 +119,7 @@ describe('a latch', () => {
   test('keeps retrying during an outage, until the timeout', async () => {
     const { worker, latch } = createWorker('a')
     sim.cut(worker)
-    for (const call of [latch.wait({ timeoutMs: 500 }), latch.countDown({ timeoutMs: 500 })])
+    for (const call of [latch.wait({ waitMs: 500 }), latch.countDown({ timeoutMs: 500 })])
       expect(await sim.failure(call)).toMatchObject({ code: 'deadline-exceeded' })
     const controller = new AbortController()
     const counting = latch.countDown({ signal: controller.signal })

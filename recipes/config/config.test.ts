@@ -45,8 +45,7 @@ function config(options: ConfigOptions<Limits> = { codec: checked }, by = worker
   })
   made.on('invalid', ({ error }) => events.push(error.code))
   made.on('stale', () => events.push('stale'))
-  made.on('fresh', () => events.push('fresh'))
-  made.on('recovered', ({ afterMs }) => events.push(afterMs > 0 ? 'recovered' : 'too early'))
+  made.on('reconnected', ({ afterMs }) => events.push(afterMs > 0 ? 'reconnected' : 'too early'))
   return { config: made, events }
 }
 
@@ -131,8 +130,8 @@ describe('a configuration value', () => {
     expect(c.staleForMs).toBeGreaterThanOrEqual(20_000)
     await sim.members.boot(sim.members.machines[0]!)
     await store('{"perSecond":2}')
-    await sim.until('it has recovered', () => events.length === 4, 60_000)
-    expect(events).toEqual(['stale', 'recovered', 'fresh', '1->2'])
+    await sim.until('it has recovered', () => events.length === 3, 60_000)
+    expect(events).toEqual(['stale', 'reconnected', '1->2'])
     expect(c.staleForMs).toBe(0)
   })
 

@@ -50,10 +50,6 @@ export interface ConfigEvents<T> {
    * `change` event follows.
    */
   readonly reconnected: Reconnected
-  /** @deprecated Use `reconnected`. */
-  readonly recovered: Reconnected
-  /** @deprecated Use `reconnected`. */
-  readonly fresh: undefined
   /**
    * The cluster has refused to read the keys, for example with `permission-denied`. The last valid
    * value stays in use, and the read is retried.
@@ -76,8 +72,6 @@ const EVENTS: Known<keyof ConfigEvents<unknown>> = {
   invalid: true,
   stale: true,
   reconnected: true,
-  recovered: true,
-  fresh: true,
   error: true,
 }
 
@@ -324,7 +318,5 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     this.#staleSinceMs = undefined
     this.#failureReporter.reportRecovery()
     this.#events.emit('reconnected', { afterMs })
-    this.#events.emit('recovered', { afterMs })
-    this.#events.emit('fresh', undefined)
   }
 }

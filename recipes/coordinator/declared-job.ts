@@ -5,7 +5,7 @@ import { checkString, describeValue, invalidArgument } from '../../client/intern
 import { type CronJob, DEFAULTS } from '../cron/store/job.js'
 import type { JobOptions } from './options.js'
 
-/** The record leaves `firstRun` out, since older versions refuse it. @throws {ConclaveError} */
+/** Leaves out `firstRun`, which only the declaring node needs. @throws {ConclaveError} */
 export function createJob(name: string, when: string | Date, options: JobOptions): CronJob {
   const { shared: _, firstRun = 'scheduled', ...rest } = options
   if (firstRun !== 'now' && firstRun !== 'scheduled')

@@ -8,7 +8,7 @@ import {
   type Known,
   readProperty,
 } from '../../client/internal.js'
-import { checkWaitMs, WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { type HandlerTimeoutOptions, LOCK_WAIT_MS } from '../locks/use-lock.js'
 import type { ScopeOptions } from './options.js'
 
@@ -19,8 +19,6 @@ export interface LockOptions extends ScopeOptions, HandlerTimeoutOptions {
    * 2 s to respond. Default: 10,000.
    */
   readonly waitMs?: number
-  /** @deprecated Use `waitMs`, which means the same. */
-  readonly timeoutMs?: number
   /** Aborting ends the wait with `cancelled`. It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined
 }
@@ -44,11 +42,10 @@ export function checkLockOptions(options: LockOptions): void {
   checkOptionNames(options, LOCK_NAMES)
   if (options.handlerTimeoutMs !== undefined)
     checkPositive(options.handlerTimeoutMs, 'handlerTimeoutMs')
-  checkWaitMs(options)
-  if (options.timeoutMs !== undefined) checkNotNegative(options.timeoutMs, 'timeoutMs')
+  if (options.waitMs !== undefined) checkNotNegative(options.waitMs, 'waitMs')
 }
 
-/** Returns the options for `Mutex.acquire`. Either name of the wait fails with `busy`. */
+/** Returns the options for `Mutex.acquire`. */
 export function toLockWait(options: LockOptions, defaultMs = LOCK_WAIT_MS): WaitLimitOptions {
-  return { waitMs: options.waitMs ?? options.timeoutMs ?? defaultMs, signal: options.signal }
+  return { waitMs: options.waitMs ?? defaultMs, signal: options.signal }
 }

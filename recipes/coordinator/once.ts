@@ -50,8 +50,6 @@ export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
    * `unavailable`.
    */
   readonly waitMs?: number
-  /** @deprecated Use `waitMs`, which means the same. */
-  readonly timeoutMs?: number
   /** Aborting ends the wait with `cancelled`. It has no effect once this call runs the work. */
   readonly signal?: AbortSignal | undefined
 }
@@ -62,7 +60,6 @@ export interface OnceRun extends Pick<Lock, 'signal' | 'fencingToken' | 'guard'>
 const ONCE_NAMES: Known<keyof OnceOptions> = {
   keepMs: true,
   waitMs: true,
-  timeoutMs: true,
   signal: true,
   shared: true,
   handlerTimeoutMs: true,

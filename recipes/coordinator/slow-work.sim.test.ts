@@ -247,7 +247,7 @@ describe('after an outage', () => {
       const hang = (kind: string) => () => new Promise(() => starts.push(kind))
       app.queue('q').consume(hang('item'), { handlerTimeoutMs: 60_000 })
       await sim.settle(app.queue('q').enqueue(1, { id: 'one' }))
-      await sim.settle(app.schedule('x', '* * * * * *', hang('tick'), { timeoutMs: 60_000 }))
+      await sim.settle(app.schedule('x', '* * * * * *', hang('tick'), { handlerTimeoutMs: 60_000 }))
     }
     await sim.run(3_000)
     await takeStoreDown(30_000)

@@ -27,7 +27,7 @@ afterEach(() => sim.stop())
 
 /** Background work that may emit events. */
 type StartedWork = {
-  on?(name: 'error' | 'recovered', listener: (event: unknown) => void): unknown
+  on?(name: 'error' | 'reconnected', listener: (event: unknown) => void): unknown
 }
 
 const WORK: Readonly<Record<string, (worker: Worker) => StartedWork>> = {
@@ -151,14 +151,14 @@ describe('with a listener, an outage is emitted as an event and not logged', () 
     const events: string[] = []
     const work = WORK[name]!(worker)
     work.on?.('error', (error) => events.push((error as { code: string }).code))
-    work.on?.('recovered', () => events.push('recovered'))
+    work.on?.('reconnected', () => events.push('reconnected'))
     await sim.run(30_000)
     expect(new Set(events)).toEqual(
       new Set([expect.stringMatching(/unavailable|deadline-exceeded|outcome-unknown/)]),
     )
     expect(events.length).toBeLessThan(10)
     sim.heal()
-    await sim.until('it recovers', () => events.at(-1) === 'recovered')
+    await sim.until('it recovers', () => events.at(-1) === 'reconnected')
     expect(lines).toEqual([])
   })
 })

@@ -41,12 +41,10 @@ export interface FailureListener {
 export interface RecoveryEvents {
   /** The cluster has responded again after an `error`, and the failed work has succeeded. */
   readonly reconnected: Reconnected
-  /** @deprecated Use `reconnected`. */
-  readonly recovered: Reconnected
 }
 
 /** Names of `error` and of the {@link RecoveryEvents}. */
-export const FAILURE_EVENTS = { error: true, reconnected: true, recovered: true } as const
+export const FAILURE_EVENTS = { error: true, reconnected: true } as const
 
 /** Returns a listener that emits `error` and the {@link RecoveryEvents}. */
 export function createEmittingListener(
@@ -57,10 +55,7 @@ export function createEmittingListener(
       events.emit('error', error)
       return events.has('error')
     },
-    onRecovered: (event) => {
-      events.emit('reconnected', event)
-      events.emit('recovered', event)
-    },
+    onRecovered: (event) => events.emit('reconnected', event),
   }
 }
 

@@ -191,7 +191,7 @@ describe('misuse and failures', () => {
       await createParticipant('b', { max: 0 }),
     ]
     const id = await sim.settle(a.ids.acquire())
-    expect((await sim.failure(b.ids.acquire({ timeoutMs: 1_000 }))).code).toBe('deadline-exceeded')
+    expect((await sim.failure(b.ids.acquire({ waitMs: 1_000 }))).code).toBe('busy')
     const controller = new AbortController()
     const waiting = b.ids.acquire({ signal: controller.signal })
     await sim.run(200)

@@ -28,7 +28,7 @@ subject('listTerms', (server) => {
       new Mutex(client, toPath('a')).using(({ fencingToken }) => void granted.push(fencingToken))
     for (let i = 0; i < 30; i++) await Promise.all([take(), take(), take(), take()])
     const last = await new Mutex(client, toPath('a')).acquire()
-    await expect(new Mutex(client, toPath('a')).acquire({ timeoutMs: 20 })).rejects.toThrow()
+    await expect(new Mutex(client, toPath('a')).acquire({ waitMs: 20 })).rejects.toThrow()
     const terms = await readAllTerms(client, toPath('a'))
     expect(terms.map(({ fencingToken }) => fencingToken)).toEqual([...granted, last.fencingToken])
     expect(terms.at(-1)!.toRevision).toBeUndefined()

@@ -3,7 +3,7 @@
 import type { Failure } from '../core/failure-record.js'
 import type { DroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { JobInfo } from '../cron/store/job-info.js'
-import type { PauseRecord, RunRecord } from '../cron/store/records.js'
+import type { RunRecord } from '../cron/store/records.js'
 import type { Participant } from '../locks/mutex.js'
 import type { ItemReport, WaitingItem } from '../queue/manage/inspect.js'
 import type { QueueLimits } from '../queue/store/limits.js'
@@ -95,7 +95,7 @@ export interface CronGroupSummary {
   readonly jobs: number
   /** Names of the running nodes. */
   readonly nodes: readonly string[]
-  readonly paused: PauseRecord | undefined
+  readonly paused: JobInfo['paused']
 }
 
 /** A cron job. If `nodes` is empty, no running instance declares it. */

@@ -122,8 +122,8 @@ describe('an election', () => {
   test('keeps no key for a candidate that has given up', async () => {
     const [a, b] = [await createCandidate('a'), await createCandidate('b')]
     const first = await campaign(a.election, 'a')
-    const error = await sim.failure(b.election.campaign('b', { timeoutMs: 500 }))
-    expect(error.code).toBe('deadline-exceeded')
+    const error = await sim.failure(b.election.campaign('b', { waitMs: 500 }))
+    expect(error.code).toBe('busy')
     expect(await sim.keys()).toEqual([first.key])
   })
 
@@ -269,7 +269,7 @@ describe('an observer', () => {
     const first = await campaign(a.election, 'a')
     const controller = new AbortController()
     const { seen } = await startObserving(sim.worker('o'), controller.signal)
-    for (let i = 0; i < 3; i++) await sim.failure(b.election.campaign('b', { timeoutMs: 100 + i }))
+    for (let i = 0; i < 3; i++) await sim.failure(b.election.campaign('b', { waitMs: 100 + i }))
     await sim.settle(first.resign())
     await sim.run(100)
     expect(seen).toEqual(['a', '-'])
@@ -334,7 +334,7 @@ describe('an observer', () => {
     const controller = new AbortController()
     await startObserving(observer, controller.signal)
     const b = await createCandidate('b')
-    for (let i = 0; i < 3; i++) await sim.failure(b.election.campaign('b', { timeoutMs: 100 }))
+    for (let i = 0; i < 3; i++) await sim.failure(b.election.campaign('b', { waitMs: 100 }))
     await sim.run(100)
     expect(observer.events.count).toBe(0)
     controller.abort()

@@ -9,7 +9,7 @@ import { Coordinator, Mutex, RWLock } from '../index.js'
 type Use = (name: string, work: () => unknown) => Promise<unknown>
 
 const OWN_CALLBACK = /comes from the callback that holds the lock/
-const WAIT = { timeoutMs: 500 }
+const WAIT = { waitMs: 500 }
 
 const viaCoordinator =
   (waitMs: number) =>

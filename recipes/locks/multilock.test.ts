@@ -111,12 +111,13 @@ describe('a multi-lock', () => {
       await sim.settle(y.mutex('c').acquire()),
     ]
     const beganAtMs = sim.now
-    const acquiring = x.locks.acquire({ timeoutMs: 3_000 })
+    const acquiring = x.locks.acquire({ waitMs: 3_000 })
     await sim.run(2_000)
     await sim.settle(a.release())
     const error = await sim.failure(acquiring)
-    expect(error).toMatchObject({ code: 'deadline-exceeded' })
-    expect(error.message).toMatch(/3000 ms .*'a', 'b', 'c': the key 'c.* is in front/)
+    expect(error).toMatchObject({ code: 'busy' })
+    expect(error.message).toMatch(/'a', 'b', 'c'.* 3000 ms/)
+    expect(error).toMatchObject({ heldBy: { key: c.key } })
     expect(sim.now - beganAtMs).toBeLessThan(3_200)
     expect(await sim.keys()).toEqual([c.key])
   })

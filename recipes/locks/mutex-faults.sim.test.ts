@@ -61,20 +61,20 @@ describe.each([
     void a!.worker.injectFault('Txn', 'refused')
     await expect(sim.release(lock)).rejects.toMatchObject({ code: 'no-space' })
     expect(lock.held).toBe(false)
-    expect((await sim.acquire(b!.mutex, { timeoutMs: 5_000 })).held).toBe(true)
+    expect((await sim.acquire(b!.mutex, { waitMs: 5_000 })).held).toBe(true)
   })
 
   test('passes to the next waiter even if the key of a timed-out wait is deleted late', async () => {
     const [a, b, c] = await sim.createContestants(3)
     const first = await sim.acquire(a!.mutex)
-    const waiting = b!.mutex.acquire({ timeoutMs: 1_000 })
+    const waiting = b!.mutex.acquire({ waitMs: 1_000 })
     waiting.catch(() => {})
     await sim.waitForQueueLength(a!.mutex, 2)
-    const last = c!.mutex.acquire({ timeoutMs: 10_000 })
+    const last = c!.mutex.acquire({ waitMs: 10_000 })
     await sim.waitForQueueLength(a!.mutex, 3)
     void b!.worker.injectFault('Txn', 'refused')
     await sim.run(1_100)
-    await expect(waiting).rejects.toMatchObject({ code: 'deadline-exceeded' })
+    await expect(waiting).rejects.toMatchObject({ code: 'busy' })
     await sim.release(first)
     expect((await sim.settle(last)).held).toBe(true)
   })
@@ -87,7 +87,7 @@ describe.each([
     await sim.settle(deliver())
     await sim.run(100)
     expect(await sim.keys()).toEqual([])
-    expect((await sim.acquire(b!.mutex, { timeoutMs: 1_000 })).held).toBe(true)
+    expect((await sim.acquire(b!.mutex, { waitMs: 1_000 })).held).toBe(true)
   })
 
   test('becomes free even if the re-created key cannot be deleted at first', async () => {
@@ -100,7 +100,7 @@ describe.each([
     await sim.settle(deliver())
     await sim.run(100)
     expect(await sim.keys()).toHaveLength(1)
-    expect((await sim.acquire(b!.mutex, { timeoutMs: 10_000 })).held).toBe(true)
+    expect((await sim.acquire(b!.mutex, { waitMs: 10_000 })).held).toBe(true)
   })
 
   test('can be acquired with tryAcquire while a request to create its key is delayed', async () => {
@@ -165,7 +165,7 @@ describe.each([
     expect(await sim.keys()).toEqual([lock.key])
     sim.heal()
     await sim.settle(releasing)
-    expect((await sim.acquire(b!.mutex, { timeoutMs: 1_000 })).held).toBe(true)
+    expect((await sim.acquire(b!.mutex, { waitMs: 1_000 })).held).toBe(true)
   })
 
   test('has one holder at a time, with increasing tokens, when the leader changes under load', async () => {

@@ -90,13 +90,13 @@ class RandomFaultTest {
     const timeoutMs = 50 + this.#random.next() * 4_000
     const others = Array.from({ length: this.#otherLockCount }, (_, i) =>
       new Mutex(mutex.session, `own/${worker.name}/${i}`)
-        .acquire({ timeoutMs })
+        .acquire({ waitMs: timeoutMs })
         .catch(() => undefined),
     )
     const lock =
       this.#random.next() < 0.2
         ? await mutex.tryAcquire({ timeoutMs }).catch(() => undefined)
-        : await mutex.acquire({ timeoutMs }).catch(() => undefined)
+        : await mutex.acquire({ waitMs: timeoutMs }).catch(() => undefined)
     if (lock === undefined) await this.#pause(worker, 100)
     else await this.#use(lock, worker)
     const held = [lock, ...(await Promise.all(others))]
@@ -125,7 +125,7 @@ class RandomFaultTest {
 
   /** Acquires the lock one more time, after the faults have stopped. */
   #acquireOnceMore(mutex: Mutex): Promise<void> {
-    return mutex.using((lock) => this.#recordGrant(lock), { timeoutMs: RECOVERY_MS })
+    return mutex.using((lock) => this.#recordGrant(lock), { waitMs: RECOVERY_MS })
   }
 
   async #injectRandomFault(): Promise<void> {

@@ -16,8 +16,8 @@ describe('a call to acquire', () => {
     const [a, b] = await sim.createContestants(2)
     const lock = await sim.acquire(a!.mutex)
     const beganAtMs = sim.now
-    const error = await sim.failure(b!.mutex.acquire({ timeoutMs: 3_000 }))
-    expect(error.code).toBe('deadline-exceeded')
+    const error = await sim.failure(b!.mutex.acquire({ waitMs: 3_000 }))
+    expect(error.code).toBe('busy')
     expect(sim.now - beganAtMs).toBeLessThan(3_100)
     expect(await sim.keys()).toEqual([lock.key])
   })

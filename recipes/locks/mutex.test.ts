@@ -150,9 +150,9 @@ describe('callers on one session', () => {
   test('are skipped once their wait has timed out', async () => {
     const { mutex } = await sim.createContestant('a')
     const first = await sim.acquire(mutex)
-    const impatient = mutex.acquire({ timeoutMs: 300 })
+    const impatient = mutex.acquire({ waitMs: 300 })
     const patient = mutex.acquire()
-    expect((await sim.failure(impatient)).code).toBe('deadline-exceeded')
+    expect((await sim.failure(impatient)).code).toBe('busy')
     await sim.release(first)
     expect((await sim.settle(patient)).held).toBe(true)
   })

@@ -56,7 +56,7 @@ export function acquireSide(request: SideRequest): Promise<KeyOwnership> {
 
 async function acquireNested(request: SideRequest, outers: LockHandle[]): Promise<KeyOwnership> {
   const { client, kind, label, options } = request
-  const { signal, waitMs = options.timeoutMs ?? Number.POSITIVE_INFINITY } = options
+  const { signal, waitMs = Number.POSITIVE_INFINITY } = options
   checkSignal(signal)
   const [stop, settled] = [new AbortController(), new AbortController()]
   const removeListener = signal && onAbort(signal, () => stop.abort(signal.reason))

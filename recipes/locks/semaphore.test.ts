@@ -90,11 +90,11 @@ describe('a semaphore', () => {
   test('grants permits to the requests behind one that times out', async () => {
     const all = await startProcesses(4, { limit: 4 })
     await sim.settle(all[0]!.semaphore.acquire({ permits: 3 }))
-    const impatient = all[1]!.semaphore.acquire({ permits: 4, timeoutMs: 2_000 })
+    const impatient = all[1]!.semaphore.acquire({ permits: 4, waitMs: 2_000 })
     await sim.waitForQueueLength(all[1]!.semaphore, 2)
     const { acquired: light } = await queueRequest(all[2]!, 3)
     const { acquired: beside } = await queueRequest(all[3]!, 4)
-    expect((await sim.failure(impatient)).code).toBe('deadline-exceeded')
+    expect((await sim.failure(impatient)).code).toBe('busy')
     await sim.settle(light)
     expect(await sim.isPending(beside)).toBe(true)
   })
@@ -273,8 +273,8 @@ describe('the limit', () => {
     await sim.settle(Promise.all(waits.slice(0, 2)))
     expect(await sim.isPending(waits[2]!)).toBe(true)
     expect(await sim.settle(all[1]!.semaphore.limit())).toBe(3)
-    const left = all[0]!.semaphore.acquire({ timeoutMs: 100 })
-    expect((await sim.failure(left)).code).toBe('deadline-exceeded')
+    const left = all[0]!.semaphore.acquire({ waitMs: 100 })
+    expect((await sim.failure(left)).code).toBe('busy')
   })
 
   test('can be lowered, which revokes no permits but blocks new ones until enough are free', async () => {

@@ -3,9 +3,9 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
 import { FleetSimulation } from '../../test/support/simulated-cluster/fleet-simulation.js'
-import { Election, Mutex, RWLock, Semaphore, type WaitOptions } from '../index.js'
+import { Election, Mutex, RWLock, Semaphore, type WaitLimitOptions } from '../index.js'
 
-type Acquire = (client: Client, options?: WaitOptions) => Promise<{ release(): Promise<void> }>
+type Acquire = (client: Client, options?: WaitLimitOptions) => Promise<{ release(): Promise<void> }>
 
 const KINDS = {
   mutex: (client, options) => new Mutex(client, 'x').acquire(options),
@@ -31,7 +31,7 @@ test.each(Object.entries<Acquire>(KINDS))(
   '%s: serves at five times its capacity',
   async (_, acquire) => {
     let served = 0
-    const use = async (client: Client, options?: WaitOptions) => {
+    const use = async (client: Client, options?: WaitLimitOptions) => {
       await (await acquire(client, options)).release()
       served++
     }
@@ -46,7 +46,7 @@ test.each(Object.entries<Acquire>(KINDS))(
     for (let i = 0; i < 5 * 40; i++) {
       if (i === 5 * 20) served = 0
       calls.push(
-        use(clients[i % 4]!, { timeoutMs: 10 * turnMs }).catch((error) => error.timeoutReason),
+        use(clients[i % 4]!, { waitMs: 10 * turnMs }).catch((error) => error.timeoutReason),
       )
       await sim.run(turnMs / 5)
     }
@@ -85,7 +85,7 @@ test.each([
 test('a caller does not get the place of a request for other permits', async () => {
   const semaphore = new Semaphore(clients[0]!, 'x', { limit: 2 })
   const held = await sim.settle(semaphore.acquire({ permits: 2 }))
-  const small = semaphore.acquire({ timeoutMs: 200 }).catch(() => {})
+  const small = semaphore.acquire({ waitMs: 200 }).catch(() => {})
   const large = semaphore.acquire({ permits: 2 })
   await sim.settle(small)
   await sim.settle(Promise.all([held.release(), large]))
@@ -102,7 +102,7 @@ test('a caller does not get a lock that its place had lost before the call', asy
   await sim.settle(holder.release())
   await sim.settle(near.client.kv.delete((await sim.keys())[0]!))
   await sim.settle(new Mutex(near.client, 'x').acquire())
-  const second = new Mutex(far.client, 'x').acquire({ timeoutMs: 3_000 })
+  const second = new Mutex(far.client, 'x').acquire({ waitMs: 3_000 })
   await sim.run(10)
   first.abort()
   expect(await sim.failure(second)).toMatchObject({ reason: 'deleted' })
@@ -110,9 +110,9 @@ test('a caller does not get a lock that its place had lost before the call', asy
 
 const toPermit =
   (limit: number, permits = 1) =>
-  (client: Client, options?: WaitOptions) =>
+  (client: Client, options?: WaitLimitOptions) =>
     new Semaphore(client, 'x', { limit }).acquire({ ...options, permits })
-const read = (client: Client, options?: WaitOptions) =>
+const read = (client: Client, options?: WaitLimitOptions) =>
   new RWLock(client, 'x').read.acquire(options)
 
 interface Passing {

@@ -15,6 +15,7 @@ import {
   RWLock,
   Semaphore,
   Sequence,
+  type WaitLimitOptions,
   type WaitOptions,
   WorkerIds,
 } from '../index.js'
@@ -26,33 +27,37 @@ beforeEach(async () => {
 })
 afterEach(() => sim.stop())
 
+const WAIT = { waitMs: 3_000 }
+
 const WAITS: Readonly<Record<string, (client: Client, options: WaitOptions) => Promise<unknown>>> =
   {
     'Barrier.hold': (client, options) => new Barrier(client, 'a').hold(options),
-    'Barrier.wait': (client, options) => new Barrier(client, 'a').wait(options),
-    'DoubleBarrier.enter': (client, options) => new DoubleBarrier(client, 'a', 1).enter(options),
-    'Election.campaign': (client, options) => new Election(client, 'a').campaign('x', options),
+    'Barrier.wait': (client) => new Barrier(client, 'a').wait(WAIT),
+    'DoubleBarrier.enter': (client) => new DoubleBarrier(client, 'a', 1).enter(WAIT),
+    'Election.campaign': (client) => new Election(client, 'a').campaign('x', WAIT),
     'GroupMembership.join': (client, options) =>
       new GroupMembership(client, 'a', { memberId: 'x' }).join(1, options),
     'Latch.countDown': (client, options) => new Latch(client, 'a', 1).countDown(options),
-    'Latch.wait': (client, options) => new Latch(client, 'a', 1).wait(options),
-    'MultiLock.acquire': (client, options) => new MultiLock(client, ['a', 'b']).acquire(options),
-    'Mutex.acquire': (client, options) => new Mutex(client, 'a').acquire(options),
+    'Latch.wait': (client) => new Latch(client, 'a', 1).wait(WAIT),
+    'MultiLock.acquire': (client) => new MultiLock(client, ['a', 'b']).acquire(WAIT),
+    'Mutex.acquire': (client) => new Mutex(client, 'a').acquire(WAIT),
     'PersistentNode.start': (client, options) => new PersistentNode(client, 'a', 1).start(options),
-    'RWLock.read.acquire': (client, options) => new RWLock(client, 'a').read.acquire(options),
+    'RWLock.read.acquire': (client) => new RWLock(client, 'a').read.acquire(WAIT),
     'Semaphore.tryAcquire': (client, options) =>
       new Semaphore(client, 'a', { limit: 1 }).tryAcquire(options),
     'Sequence.next': (client, options) => new Sequence(client, 'a').next(1, options),
-    'WorkerIds.acquire': (client, options) => new WorkerIds(client, 'a').acquire(options),
+    'WorkerIds.acquire': (client) => new WorkerIds(client, 'a').acquire(WAIT),
   }
 
 describe('if the cluster does not respond, the message and the cause say so', () => {
-  test.each(Object.entries(WAITS))('%s', async (_name, wait) => {
+  test.each(Object.entries(WAITS))('%s', async (name, wait) => {
     const worker = sim.worker('a')
     sim.cut(worker)
     const error = await sim.failure(wait(worker.client as Client, { timeoutMs: 3_000 }))
     expect(error.message).toMatch(/3000 ms waiting for .+: .*(not respond|No member)/)
-    expect(error).toMatchObject({
+    const isAcquisition = /\.(acquire|campaign)$/.test(name)
+    if (isAcquisition) expect(error.code).toBe('unavailable')
+    expect(isAcquisition ? error.cause : error).toMatchObject({
       code: expect.stringMatching(/deadline-exceeded|outcome-unknown/),
       cause: { code: expect.stringMatching(/unavailable|deadline-exceeded/) },
     })
@@ -63,7 +68,7 @@ describe('if the cluster does not respond, the message and the cause say so', ()
   test('even on a session that is still alive', async () => {
     const { worker, session } = await sim.createHolder('a', { ttlSeconds: 60 })
     sim.cut(worker)
-    const error = await sim.failure(new Mutex(session, 'a').acquire({ timeoutMs: 3_000 }))
+    const error = await sim.failure(new Mutex(session, 'a').acquire({ waitMs: 3_000 }))
     expect(error.message).toContain("the lock 'a': the cluster did not respond")
   })
 
@@ -84,13 +89,22 @@ describe('if the cluster does not respond, the message and the cause say so', ()
 })
 
 describe('behind another contender', () => {
+  /** Returns the error of a wait whose signal times out. */
+  async function timeOut(wait: (options: WaitLimitOptions) => Promise<unknown>, afterMs = 3_000) {
+    const controller = new AbortController()
+    const waiting = wait({ signal: controller.signal })
+    await sim.run(afterMs)
+    controller.abort(new DOMException('The operation timed out', 'TimeoutError'))
+    return sim.failure(waiting)
+  }
+
   test('the message names the key in front', async () => {
     const { client } = sim.worker('a')
     const held = await sim.settle(new Mutex(client, 'a').acquire())
     const { client: other } = sim.worker('b')
-    const error = await sim.failure(new Mutex(other, 'a').acquire({ timeoutMs: 3_000 }))
-    expect(error.message).toBe(
-      `Timed out after 3000 ms waiting for the lock 'a': the key '${held.key}' is in front. ` +
+    const error = await timeOut((options) => new Mutex(other, 'a').acquire(options))
+    expect(error.message).toContain(
+      `waiting for the lock 'a': the key '${held.key}' is in front. ` +
         `The holder is "${held.owner}".`,
     )
   })
@@ -99,40 +113,38 @@ describe('behind another contender', () => {
     const worker = sim.worker('a')
     const held = await sim.settle(new Mutex(sim.worker('b').client, 'a').acquire())
     sim.cut(worker)
-    await sim.failure(new Barrier(worker.client, 'x').wait({ timeoutMs: 12_000 }))
+    await sim.failure(new Barrier(worker.client, 'x').wait({ waitMs: 12_000 }))
     sim.heal()
     await sim.settle(held.release())
     const next = await sim.settle(new Mutex(sim.worker('c').client, 'a').acquire())
-    const error = await sim.failure(new Mutex(worker.client, 'a').acquire({ timeoutMs: 9_000 }))
-    expect(error.message).toContain(next.key)
+    const error = await sim.failure(new Mutex(worker.client, 'a').acquire({ waitMs: 9_000 }))
+    expect(error).toMatchObject({ code: 'busy', heldBy: { key: next.key } })
     expect(error.cause).toBeUndefined()
   })
 
   test('the message says that a key without a lease blocks until it is deleted', async () => {
     const { client } = sim.worker('a')
     await sim.settle(client.kv.put('a/settings', 'x'))
-    const waits = [
-      new Mutex(client, 'a').acquire({ timeoutMs: 3_000 }),
-      new RWLock(client, 'a').write.acquire({ timeoutMs: 3_000 }),
-      new Election(client, 'a').campaign('x', { timeoutMs: 3_000 }),
+    const waits: ((options: WaitLimitOptions) => Promise<unknown>)[] = [
+      (options) => new Mutex(client, 'a').acquire(options),
+      (options) => new Election(client, 'a').campaign('x', options),
     ]
-    const first = await sim.failure(waits[0]!)
-    for (const wait of waits.slice(1)) await sim.failure(wait)
-    expect(first.message).toContain(
-      "the key 'a/settings' is in front and has no lease, so it blocks until it is deleted",
-    )
+    for (const wait of waits)
+      expect((await timeOut(wait)).message).toContain(
+        "the key 'a/settings' is in front and has no lease, so it blocks until it is deleted",
+      )
   })
 
   test('the message of a semaphore says that not enough permits are free', async () => {
     const { client } = sim.worker('a')
     const semaphore = new Semaphore(client, 'a', { limit: 2 })
     await sim.settle(semaphore.acquire())
-    const error = await sim.failure(semaphore.acquire({ permits: 2, timeoutMs: 3_000 }))
+    const error = await timeOut((options) => semaphore.acquire({ ...options, permits: 2 }))
     expect(error.message).toContain('not enough permits are free (limit 2)')
   })
 })
 
-type Contend = (client: Client, options: WaitOptions) => Promise<unknown>
+type Contend = (client: Client, options: WaitLimitOptions) => Promise<unknown>
 
 const CONTENDERS: Readonly<Record<string, Contend>> = {
   Election: (client, options) => new Election(client, 'a').campaign('first', options),
@@ -155,9 +167,9 @@ describe.each(Object.entries(CONTENDERS))('%s', (_name, contend) => {
       // The key directly in front is then not the holder's.
       contend(sim.worker('between').client, {}).catch(() => {})
       await sim.run(500)
-      const error = await sim.failure(contend(client, { timeoutMs: 200 }))
+      const error = await sim.failure(contend(client, { waitMs: 200 }))
       expect(error).toMatchObject({
-        code: 'deadline-exceeded',
+        code: 'busy',
         timeoutReason: 'busy',
         heldBy: { owner: 'first', key },
       })
@@ -168,11 +180,11 @@ describe.each(Object.entries(CONTENDERS))('%s', (_name, contend) => {
   test('is unavailable for all callers if the cluster goes down while they wait', async () => {
     await sim.settle(contend(sim.worker('holder').client, {}))
     const waiter = sim.worker('waiter')
-    const errors = [1, 2, 3].map(() => contend(waiter.client, { timeoutMs: 600 }).catch((e) => e))
+    const errors = [1, 2, 3].map(() => contend(waiter.client, { waitMs: 600 }).catch((e) => e))
     await sim.run(500)
     sim.cut(waiter)
     for (const error of await sim.settle(Promise.all(errors)))
-      expect(error).toMatchObject({ code: 'deadline-exceeded', timeoutReason: 'unavailable' })
+      expect(error).toMatchObject({ code: 'unavailable', timeoutReason: 'unavailable' })
   })
 })
 
@@ -196,13 +208,13 @@ test.each<[string, Contend]>([
   ],
   [
     'PersistentNode.start',
-    async (client, options) => {
+    async (client, { waitMs }) => {
       await new PersistentNode(sim.worker('b').client, 'a', 1).start()
-      await new PersistentNode(client, 'a', 1).start(options)
+      await new PersistentNode(client, 'a', 1).start({ timeoutMs: waitMs })
     },
   ],
 ])('%s is busy while it waits for others', async (_name, wait) => {
-  const error = await sim.failure(wait(sim.worker('a').client, { timeoutMs: 3_000 }))
+  const error = await sim.failure(wait(sim.worker('a').client, { waitMs: 3_000 }))
   expect(error).toMatchObject({ code: 'deadline-exceeded', timeoutReason: 'busy' })
 })
 

@@ -96,6 +96,8 @@ export const ENQUEUE_NAMES: Known<keyof EnqueueOptions> = {
 
 export const ENQUEUE_ITEM_NAMES = { ...ITEM_NAMES, ...ENQUEUE_NAMES }
 
+export const RUN_NAMES = { ...ITEM_NAMES, whenFull: true, ...WAIT_LIMIT_NAMES } as const
+
 export const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
 
 /** Options for {@link Queue.replace}. */

@@ -63,7 +63,7 @@ describe('items', () => {
     const [a, b] = [sim.createUser('a'), sim.createUser('b')]
     await sim.enqueue(a, 'x')
     const first = await sim.receive(a)
-    const failed = await sim.failure(b.queue.receive({ timeoutMs: 3_000 }))
+    const failed = await sim.failure(b.queue.receive({ waitMs: 3_000 }))
     expect(failed.code).toBe('deadline-exceeded')
     await sim.settle(first.release())
     const second = await sim.receive(b)
@@ -316,7 +316,7 @@ describe('dead letters', () => {
       sim.kill(user.worker)
     }
     const observer = sim.createUser('observer', options)
-    const waiting = observer.queue.receive({ timeoutMs: 30_000 })
+    const waiting = observer.queue.receive({ waitMs: 30_000 })
     await sim.run(15_000)
     expect(await sim.settle(observer.queue.dead.list())).toMatchObject([
       { value: 'poison', attempts: 2, error: expect.stringMatching(/crashed/) },
@@ -331,7 +331,7 @@ describe('dead letters', () => {
     await sim.settle(raw.enqueue('"x"'.padEnd(1_000), { id: 'gone' }))
     await sim.settle(client.kv.delete('q/value/gone'))
     const user = sim.createUser('b', { attemptsMax: 1 })
-    const waiting = user.queue.receive({ timeoutMs: 2_000 })
+    const waiting = user.queue.receive({ waitMs: 2_000 })
     expect((await sim.failure(waiting)).code).toBe('deadline-exceeded')
     const letters = await sim.settle(user.queue.dead.list())
     expect(letters.map(({ id, value }) => [id, value])).toEqual([

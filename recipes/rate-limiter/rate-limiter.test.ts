@@ -34,9 +34,9 @@ const acquireFor = async (one: RateLimiter, forMs: number) => {
   const endsAtMs = sim.now + forMs
   let granted = 0
   while (sim.now < endsAtMs) {
-    const timeoutMs = endsAtMs - sim.now
+    const waitMs = endsAtMs - sim.now
     if (
-      await one.acquire({ timeoutMs }).then(
+      await one.acquire({ waitMs }).then(
         () => true,
         () => false,
       )
@@ -249,7 +249,7 @@ describe('a change of the rate', () => {
   test('by setLimit reaches a call that is waiting', async () => {
     const slow = new RateLimiter(sim.worker('b').client, 'r', { limit: 1, intervalMs: 3_600_000 })
     await countGranted(slow, 1)
-    const waiting = slow.acquire({ timeoutMs: 3_000 })
+    const waiting = slow.acquire({ waitMs: 3_000 })
     await sim.settle(slow.setLimit(PER_SECOND))
     await expect(sim.settle(waiting)).resolves.toBeUndefined()
   })
@@ -342,9 +342,9 @@ describe('invalid arguments and failures', () => {
       waitersMax: 1,
     })
     await countGranted(small, 1)
-    const waiting = sim.failure(small.acquire({ timeoutMs: 1_000 }))
+    const waiting = sim.failure(small.acquire({ waitMs: 1_000 }))
     expect((await sim.failure(small.acquire())).code).toBe('too-many-requests')
-    expect((await waiting).code).toBe('deadline-exceeded')
+    expect((await waiting).code).toBe('busy')
     const controller = new AbortController()
     const next = small.acquire({ signal: controller.signal })
     controller.abort('enough')
@@ -354,11 +354,11 @@ describe('invalid arguments and failures', () => {
   test('a timeout tells used-up permits from a cluster that is down', async () => {
     const slow = new RateLimiter(worker.client, 's', { limit: 1, intervalMs: 3_600_000 })
     await countGranted(slow, 1)
-    expect(await sim.failure(slow.acquire({ timeoutMs: 500 }))).toMatchObject({
+    expect(await sim.failure(slow.acquire({ waitMs: 500 }))).toMatchObject({
       timeoutReason: 'busy',
     })
     sim.cut(worker)
-    expect(await sim.failure(slow.acquire({ timeoutMs: 3_000 }))).toMatchObject({
+    expect(await sim.failure(slow.acquire({ waitMs: 3_000 }))).toMatchObject({
       timeoutReason: 'unavailable',
     })
     expect(await sim.failure(slow.tryAcquire())).toMatchObject({ transient: true })
@@ -379,9 +379,9 @@ describe('invalid arguments and failures', () => {
       while (sim.now < endsAtMs) {
         if (random.chance(0.1))
           void one.injectFault('Txn', random.pick(['answerLost', 'arrivesLate']))
-        const timeoutMs = Math.max(1, endsAtMs - sim.now)
+        const waitMs = Math.max(1, endsAtMs - sim.now)
         if (
-          await mine.acquire({ timeoutMs }).then(
+          await mine.acquire({ waitMs }).then(
             () => true,
             () => false,
           )

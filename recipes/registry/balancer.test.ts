@@ -218,7 +218,7 @@ describe('a pick', () => {
 })
 
 describe('ejection', () => {
-  const rules = { failures: 3, baseMs: 1_000, maxMs: 4_000, shareMax: 0.5 }
+  const rules = { failures: 3, backoffMinMs: 1_000, backoffMaxMs: 4_000, shareMax: 0.5 }
   const two = () => balancer([instance('a'), instance('b')], { ejection: rules })
   /** Sends this many failing requests to an instance. */
   const fail = (from: Balancer, id: string, times: number) => {
@@ -354,14 +354,16 @@ describe('ejection', () => {
     expect(from.ejected).toEqual([])
   })
 
-  test.each([{ failures: 0 }, { baseMs: 0 }, { baseMs: 9, maxMs: 8 }, { shareMax: 2 }])(
-    'with %j is rejected',
-    (ejection) => {
-      expect(() => balancer([], { ejection })).toThrow(
-        expect.objectContaining({ code: 'invalid-argument' }),
-      )
-    },
-  )
+  test.each([
+    { failures: 0 },
+    { backoffMinMs: 0 },
+    { backoffMinMs: 9, backoffMaxMs: 8 },
+    { shareMax: 2 },
+  ])('with %j is rejected', (ejection) => {
+    expect(() => balancer([], { ejection })).toThrow(
+      expect.objectContaining({ code: 'invalid-argument' }),
+    )
+  })
 
   test('always leaves an instance to pick', () => {
     fc.assert(

@@ -14,7 +14,6 @@ import {
   checkInteger,
   checkObject,
   checkOptionNames,
-  checkPositive,
   computeBackoffMs,
   describeValue,
   invalidArgument,
@@ -32,10 +31,6 @@ export interface EjectionOptions extends BackoffOptions {
   readonly backoffMaxMs?: number | undefined
   /** Share of the instances that may be ejected at a time, from 0 to 1. Default: 0.5. */
   readonly shareMax?: number
-  /** @deprecated Use `backoffMinMs`. */
-  readonly baseMs?: number
-  /** @deprecated Use `backoffMaxMs`. */
-  readonly maxMs?: number
 }
 
 const OPTION_NAMES: Known<keyof EjectionOptions> = {
@@ -43,8 +38,6 @@ const OPTION_NAMES: Known<keyof EjectionOptions> = {
   backoffMinMs: true,
   backoffMaxMs: true,
   shareMax: true,
-  baseMs: true,
-  maxMs: true,
 }
 
 /** Checked {@link EjectionOptions}. */
@@ -60,16 +53,13 @@ const BACKOFF: BackoffBounds = { minMs: 10_000, maxMs: 300_000 }
 export function resolveEjectionRules(options: EjectionOptions): EjectionRules {
   checkObject(options, 'ejection', '{ failures: 5 }')
   checkOptionNames(options, OPTION_NAMES)
-  const { failures = 5, shareMax = 0.5, baseMs, maxMs } = options
-  const { backoffMinMs = baseMs, backoffMaxMs = maxMs } = options
+  const { failures = 5, shareMax = 0.5 } = options
   checkInteger(failures, 'ejection.failures', 1)
-  if (baseMs !== undefined) checkPositive(baseMs, 'ejection.baseMs')
-  if (maxMs !== undefined) checkPositive(maxMs, 'ejection.maxMs')
   if (!(typeof shareMax === 'number' && shareMax >= 0 && shareMax <= 1))
     throw invalidArgument(
       `ejection.shareMax must be a number from 0 to 1, not ${describeValue(shareMax)}.`,
     )
-  const backoff = resolveBackoff({ backoffMinMs, backoffMaxMs }, BACKOFF, 'ejection.')
+  const backoff = resolveBackoff(options, BACKOFF, 'ejection.')
   return { failures, backoff, shareMax }
 }
 

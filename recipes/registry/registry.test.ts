@@ -43,7 +43,7 @@ async function view(options: ServiceOptions = {}, viewer = watcher) {
   service.on('down', ({ id }) => events.push(`down ${id}`))
   service.on('invalid', ({ key }) => events.push(`invalid ${key}`))
   service.on('disconnected', () => events.push('disconnected'))
-  service.on('resumed', () => events.push('resumed'))
+  service.on('reconnected', () => events.push('reconnected'))
   service.on('error', ({ code }) => events.push(code))
   await sim.settle(service.ready())
   return { service, events }
@@ -473,9 +473,9 @@ describe('a view', () => {
     expect(service.connected).toBe(false)
     sim.heal()
     await sim.until('the view is up to date', () => ids(service).join() === 'b', 60_000)
-    expect(events.filter((one) => one.includes('connected') || one === 'resumed')).toEqual([
+    expect(events.filter((one) => one.includes('connected'))).toEqual([
       'disconnected',
-      'resumed',
+      'reconnected',
     ])
   })
 
@@ -492,7 +492,7 @@ describe('a view', () => {
     sim.heal()
     await sim.until('the view is up to date', () => ids(service).join() === 'b', 60_000)
     // The order of events from a list is not defined, but the view was never empty.
-    expect(events).toEqual(['up a', 'disconnected', 'resumed', 'up b', 'down a'])
+    expect(events).toEqual(['up a', 'disconnected', 'reconnected', 'up b', 'down a'])
   })
 
   test('keeps instances for a while if they all vanish at once', async () => {

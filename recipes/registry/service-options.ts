@@ -67,8 +67,6 @@ export interface ServiceEvents {
   readonly disconnected: ConclaveError
   /** The store can be reached again. */
   readonly reconnected: Reconnected
-  /** @deprecated Use `reconnected`. */
-  readonly resumed: undefined
   /**
    * The store rejected a request to list or watch the instances. The view keeps the instances that
    * it has, and retries.
@@ -84,7 +82,6 @@ export const SERVICE_EVENTS: Known<keyof ServiceEvents> = {
   invalid: true,
   disconnected: true,
   reconnected: true,
-  resumed: true,
   error: true,
 }
 

@@ -329,7 +329,6 @@ export class ServiceView {
     this.#failureReporter.reportRecovery()
     this.#scheduleExpiry()
     this.events.emit('reconnected', { afterMs: this.client.clock.now() - this.#disconnectedAtMs })
-    this.events.emit('resumed', undefined)
   }
 
   #handleError(error: ConclaveError): void {

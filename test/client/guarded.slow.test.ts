@@ -33,7 +33,7 @@ subject('guarded writes and codecs', (server) => {
     const { kv } = server.client
     const key = `${server.keyPrefix}counter`
     const add = () =>
-      kv.update(key, (now) => String(Number(now?.text() ?? 0) + 1), { attempts: 1000 })
+      kv.update(key, (now) => String(Number(now?.text() ?? 0) + 1), { attemptsMax: 1000 })
     await Promise.all(Array.from({ length: 50 }, add))
     expect((await kv.get(key))?.text()).toBe('50')
   })
@@ -49,7 +49,7 @@ subject('guarded writes and codecs', (server) => {
           await kv.put(key, 'faster')
           return 'mine'
         },
-        { attempts: 2 },
+        { attemptsMax: 2 },
       ),
     )
     expect(error).toMatchObject({ code: 'conflict', outcomeUnknown: false })

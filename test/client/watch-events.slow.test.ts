@@ -107,7 +107,7 @@ subject('watch events', (server) => {
     const done = new Promise<void>((resolve) => {
       watcher
         .on('disconnected', () => reported.push('disconnected'))
-        .on('resumed', () => reported.push('resumed'))
+        .on('reconnected', () => reported.push('reconnected'))
         .on('put', ({ kv }) => {
           reported.push(kv.text())
           if (kv.text() === 'after') resolve()
@@ -124,7 +124,7 @@ subject('watch events', (server) => {
     expect(reported.filter((word, i) => word !== reported[i - 1])).toEqual([
       'before',
       'disconnected',
-      'resumed',
+      'reconnected',
       'after',
     ])
   }, 60_000)

@@ -35,11 +35,11 @@ subject('watch', (server) => {
     await server.client.kv.delete(`${server.keyPrefix}a`)
     await server.client.kv.put(`${server.keyPrefix}a`, '2')
     await server.client.kv.delete(`${server.keyPrefix}a`)
-    const watch = (filters: ('noPut' | 'noDelete')[]) =>
+    const watch = (filters: ('no-put' | 'no-delete')[]) =>
       server.client.watch(`${server.keyPrefix}a`, { startRevision: revision, filters })
     const types = (events: WatchEvent[]) => events.map((event) => event.type)
-    expect(types(await takeEvents(watch(['noPut']), 2))).toEqual(['delete', 'delete'])
-    expect(types(await takeEvents(watch(['noDelete']), 2))).toEqual(['put', 'put'])
+    expect(types(await takeEvents(watch(['no-put']), 2))).toEqual(['delete', 'delete'])
+    expect(types(await takeEvents(watch(['no-delete']), 2))).toEqual(['put', 'put'])
   })
 
   test('a batch contains only whole revisions', async () => {

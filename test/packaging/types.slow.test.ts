@@ -70,7 +70,7 @@ export const session = Session.create(connect({ endpoints: 'a:1' }))\n`
     expect(await compile('nodenext', 'NodeNext', program)).toEqual({ stdout: '', code: 0 })
   }, 60_000)
 
-  test('compile the subclasses and fakes of a program for 0.1, and an older grpc-js', async () => {
+  test('compile subclasses and fakes, and an older grpc-js', async () => {
     const source = `import { registerConclaveResolver } from 'conclave/grpc'
 import * as recipes from 'conclave/recipes'
 import * as grpc from 'grpc-js-1.10'
@@ -78,7 +78,7 @@ export class Settings extends recipes.Config<number> {
   override close(): void { super.close() }
   wait(revision: number) { return this.reached(revision) }
 }
-type Closing = recipes.ConfigTree<number> | recipes.Partitioner | recipes.Service | recipes.Checking
+type Closing = recipes.ConfigTree<number> | recipes.Partitioner | recipes.Service | recipes.RunningHealthChecks
 export const stop = (object: Closing): void => object.close()
 export const fake: Pick<recipes.Service, 'close'> = { close() {} }
 export const register = (registry: recipes.Registry) => registerConclaveResolver(registry, { grpc })\n`
@@ -86,19 +86,16 @@ export const register = (registry: recipes.Registry) => registerConclaveResolver
     expect(await compile('nodenext', 'NodeNext', program)).toEqual({ stdout: '', code: 0 })
   }, 60_000)
 
-  test('deprecate the internal members of releases, and have no others', async () => {
+  test('have no internal members', async () => {
     const folder = join(packed.package, 'dist/package/types')
     const files = (await readdir(folder, { recursive: true })).filter((one) => /\.ts$/.test(one))
     const texts = await Promise.all(files.map((file) => readFile(join(folder, file), 'utf8')))
     expect(files.filter((_, index) => texts[index]!.includes('@internal'))).toEqual([])
-    const released = JSON.parse(await readFile('scripts/released-internals.json', 'utf8')) as object
-    const deprecated = texts.join('').split('@deprecated Not part of the API').length - 1
-    expect(deprecated).toBe(Object.values(released).flat().length)
 
     const source = `import { type Coordinator, Queue, type Session } from 'conclave/recipes'
 export async function use(app: Coordinator, session: Session) {
+  // @ts-expect-error
   await app.drain()
-  session.seat('key')
   // @ts-expect-error
   session.waitingKeys
   // @ts-expect-error

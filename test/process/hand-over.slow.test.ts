@@ -54,7 +54,7 @@ async function readLeasedKeys(client: Client): Promise<string[]> {
 }
 
 async function expectHandOver(client: Client): Promise<void> {
-  await new Mutex(client, 'app/lock').using(() => {}, { timeoutMs: 30_000 })
+  await new Mutex(client, 'app/lock').using(() => {}, { waitMs: 30_000 })
 }
 
 async function openProxies(urls: readonly string[]) {

@@ -39,7 +39,7 @@ test('recipes log why they fail, recover, and can be closed while the server is 
   expect(registration.registered).toBe(false)
 
   member!.start()
-  const second = await mutex.acquire({ timeoutMs: 25_000 })
+  const second = await mutex.acquire({ waitMs: 25_000 })
   expect(second.fencingToken).toBeGreaterThan(first.fencingToken)
   await waitFor('the new registration', () => registration.registered)
   await waitFor('the recovery in the log', () => lines.some((line) => /recovered after/.test(line)))
@@ -72,7 +72,7 @@ test('recipes re-create their keys after an older backup was restored', async ()
   await waitFor('the lock to be lost', () => lock.signal.aborted)
   // The backup contains the key of the lost lock with a lease of one minute. The mutex must not
   // wait until that lease expires.
-  const again = await mutex.acquire({ timeoutMs: 25_000 })
+  const again = await mutex.acquire({ waitMs: 25_000 })
   await waitFor('both keys', async () => {
     const keys = await client.kv.getAll('nodes/')
     return keys.kvs.map((kv) => kv.text()).join() === '2,1'

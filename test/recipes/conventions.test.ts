@@ -1,4 +1,4 @@
-/** The client and all recipes use one name for one thing, and the former names still work. */
+/** The client and all recipes use one name for one thing. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
@@ -24,32 +24,22 @@ function started<T>(emitter: T, start: (emitter: T) => unknown): T {
   return emitter
 }
 
-/** For each type of events that reports outages: an emitter, and its former names of the event. */
-const EMITTERS: Record<string, [create: (client: Client) => Emitter, ...former: string[]]> = {
-  WatcherEvents: [(client) => client.watch('k').on('put', () => {}), 'resumed'],
-  CacheEvents: [(client) => client.cache('k'), 'resumed'],
-  ServiceEvents: [(client) => new recipes.Registry(client, 'r').service('s'), 'resumed'],
-  ConfigEvents: [(client) => new recipes.Config(client, 'k', { default: 1 }), 'recovered', 'fresh'],
-  CronEvents: [(client) => started(new recipes.Cron(client, 'g'), (cron) => cron.start())],
-  ConsumerEvents: [(client) => new recipes.Queue(client, 'q').consume(() => {}), 'recovered'],
-  GroupEvents: [
-    (client) =>
-      started(new recipes.GroupMembership(client, 'g', { memberId: 'a' }), (group) =>
-        group.join(1),
-      ),
-    'recovered',
-  ],
-  PersistentNodeEvents: [
-    (client) => started(new recipes.PersistentNode(client, 'k', 'v'), (node) => node.start()),
-    'recovered',
-  ],
-  LeaderSelectorEvents: [
-    (client) =>
-      started(new recipes.LeaderSelector(client, 'l'), (selector) =>
-        selector.run(({ signal }) => new Promise((end) => signal.addEventListener('abort', end))),
-      ),
-    'recovered',
-  ],
+/** For each type of events that reports outages: an emitter. */
+const EMITTERS: Record<string, (client: Client) => Emitter> = {
+  WatcherEvents: (client) => client.watch('k').on('put', () => {}),
+  CacheEvents: (client) => client.cache('k'),
+  ServiceEvents: (client) => new recipes.Registry(client, 'r').service('s'),
+  ConfigEvents: (client) => new recipes.Config(client, 'k', { default: 1 }),
+  CronEvents: (client) => started(new recipes.Cron(client, 'g'), (cron) => cron.start()),
+  ConsumerEvents: (client) => new recipes.Queue(client, 'q').consume(() => {}),
+  GroupEvents: (client) =>
+    started(new recipes.GroupMembership(client, 'g', { memberId: 'a' }), (group) => group.join(1)),
+  PersistentNodeEvents: (client) =>
+    started(new recipes.PersistentNode(client, 'k', 'v'), (node) => node.start()),
+  LeaderSelectorEvents: (client) =>
+    started(new recipes.LeaderSelector(client, 'l'), (selector) =>
+      selector.run(({ signal }) => new Promise((end) => signal.addEventListener('abort', end))),
+    ),
 }
 
 /** Returns the names and bodies of the exported interfaces whose name ends with `suffix`. */
@@ -72,34 +62,32 @@ describe('the end of an outage', () => {
   })
 
   test.each(Object.keys(EMITTERS))('is `reconnected` in %s', async (type) => {
-    const [create, ...former] = EMITTERS[type]!
     const worker = sim.worker('a')
-    const emitter = create(worker.client)
-    const events = new Map<string, unknown>()
-    for (const name of ['reconnected', ...former])
-      emitter.on(name as never, (event) => events.set(name, event))
+    const emitter = EMITTERS[type]!(worker.client)
+    const events: unknown[] = []
+    emitter.on('reconnected' as never, (event) => events.push(event))
+    for (const name of ['resumed', 'fresh', type === 'CronEvents' ? 'clockSkew' : 'recovered'])
+      expect(() => emitter.on(name as never, () => {})).toThrow(`Unknown event '${name}'`)
     await sim.run(2_000)
-    expect(events.size).toBe(0)
+    expect(events).toEqual([])
     sim.cut(worker)
     await sim.run(60_000)
     sim.heal()
     await sim.run(30_000)
-    expect([...events.keys()]).toEqual(['reconnected', ...former])
-    const { afterMs } = events.get('reconnected') as { afterMs: number }
+    const { afterMs } = events.at(-1) as { afterMs: number }
     expect(afterMs).toBeGreaterThan(10_000)
     expect(afterMs).toBeLessThan(90_000)
     await sim.settle(Promise.resolve(emitter.close()))
   })
 })
 
-test('every option that counts attempts is named attemptsMax, or is its deprecated alias', () => {
+test('every option that counts attempts is named attemptsMax', () => {
   const counting = findInterfaces('Options|Policy').filter(({ body }) =>
     /readonly \w*(attempts|retries|tries)\w*\?/i.test(body),
   )
   expect(counting.length).toBeGreaterThan(4)
   for (const { name, body } of counting) {
-    const current = body.replace(/@deprecated Use `attemptsMax`[^\n]*\n[^\n]*/g, '')
-    const options = current.match(/(?<=readonly )\w*(attempts|retries|tries)\w*(?=\?)/gi)
+    const options = body.match(/(?<=readonly )\w*(attempts|retries|tries)\w*(?=\?)/gi)
     expect([name, options]).toEqual([name, ['attemptsMax']])
   }
 })
@@ -121,35 +109,32 @@ test('close() of a recipe can be awaited, and repeated', async () => {
     expect(await sim.settle(Promise.resolve(object.close()))).toBeUndefined()
 })
 
-describe('values of options', () => {
-  test.each([
-    ['overlap', 'buffer-one', 'bufferOne'],
-    ['overlap', 'buffer-all', 'bufferAll'],
-    ['overlap', 'cancel-other', 'cancelOther'],
-    ['overlap', 'terminate-other', 'terminateOther'],
-    ['recover', 'mark-lost', 'markLost'],
-  ])('%s: %s is the same job as %s, and is stored that way', async (option, value, stored) => {
-    const { client } = sim.worker('a')
-    const cron = new recipes.Cron(client, 'g')
-    const put = (spelling: string) => cron.put({ name: 'j', [option]: spelling, jitterMs: 1 })
-    expect(await sim.settle(put(value))).toBe(true)
-    expect(await sim.settle(put(stored))).toBe(false)
-    await sim.settle(cron.trigger('j', option === 'overlap' ? { overlap: value as never } : {}))
-    const { kvs } = await sim.settle(client.kv.getAll({ prefix: '' }))
-    const records = kvs.map((kv) => kv.text()).join()
-    expect(records).toContain(stored)
-    expect(records).not.toContain(value)
-  })
-
-  test.each(['no-put', 'noPut'] as const)('the filter %s leaves out puts', async (filter) => {
-    const { client } = sim.worker('a')
-    const types: string[] = []
-    const watcher = client
-      .watch('k', { filters: [filter] })
-      .on('event', ({ type }) => types.push(type))
-    await sim.settle(watcher.created)
-    await sim.settle(client.kv.put('k', 'v').then(() => client.kv.delete('k')))
-    await sim.run(100)
-    expect(types).toEqual(['delete'])
-  })
+test.each<[string, (client: Client, options: never) => unknown, object[]]>([
+  ['kv.update', (client, o) => client.kv.update('k', () => 'v', o), [{ attempts: 2 }]],
+  [
+    'watch',
+    (client, o) => client.watch('k', o),
+    [{ filters: ['noPut'] }, { filters: ['noDelete'] }],
+  ],
+  [
+    'a service',
+    (client, ejection) => new recipes.Registry(client, 'r').service('s', { ejection }),
+    [{ baseMs: 1 }, { maxMs: 100_000 }],
+  ],
+  [
+    'a job',
+    (client, o: object) => new recipes.Cron(client, 'g').put({ name: 'j', ...o }),
+    [{ timeoutMs: 1 }, { retry: {} }, { overlap: 'bufferOne' }, { recover: 'markLost' }],
+  ],
+  [
+    'trigger',
+    (client, o) => new recipes.Cron(client, 'g').trigger('j', o),
+    [{ overlap: 'bufferAll' }],
+  ],
+])('%s refuses other spellings of its options', async (_, call, cases) => {
+  const { client } = sim.worker('a')
+  for (const options of cases) {
+    const calling = (async () => call(client, options as never))()
+    expect(await sim.failure(calling)).toMatchObject({ code: 'invalid-argument' })
+  }
 })

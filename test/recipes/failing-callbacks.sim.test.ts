@@ -293,8 +293,10 @@ test('a worker id whose quarantine cannot start does not block the next one', as
   const ids = new WorkerIds(client, 'a', { quarantineMs: 1_000 })
   await sim.settle(ids.acquire())
   void worker.injectFault('LeaseGrant', 'held').then((send) => client.clock.after(600, send))
-  expect((await sim.failure(ids.acquire({ timeoutMs: 500 }))).code).toBe('deadline-exceeded')
-  expect((await sim.settle(ids.acquire({ timeoutMs: 1_000 }))).id).toBe(1)
+  const controller = new AbortController()
+  client.clock.after(500, () => controller.abort())
+  expect((await sim.failure(ids.acquire({ signal: controller.signal }))).code).toBe('cancelled')
+  expect((await sim.settle(ids.acquire({ waitMs: 1_000 }))).id).toBe(1)
 })
 
 test('an async decode of a configuration that rejects is logged', async () => {

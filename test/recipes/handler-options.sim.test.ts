@@ -5,8 +5,9 @@ import {
   Cron,
   type CronJob,
   type ItemFailedEvent,
-  Queue,
+  type Queue,
   type QueueItem,
+  type RunContext,
 } from '../../recipes/index.js'
 import { CoordinatorSimulation } from '../support/simulated-cluster/coordinator-simulation.js'
 
@@ -17,36 +18,18 @@ beforeEach(async () => {
 })
 afterEach(() => sim.stop())
 
-const RETRY = { backoffMinMs: 10, attemptsMax: 3, backoffMaxMs: 20 }
-const CURRENT = { ...RETRY, jitterMs: 1, handlerTimeoutMs: 500 }
-const OLDER = { retry: RETRY, jitterMs: 1, timeoutMs: 500 }
+const OPTIONS = { backoffMinMs: 10, attemptsMax: 3, backoffMaxMs: 20, handlerTimeoutMs: 500 }
 
 const readJob = async (cron: Cron) => (await sim.settle(cron.jobs()))[0]!.job
 
-test('both spellings store the same job', async () => {
-  const cron = new Cron(sim.worker('a').client, 'g')
-  await sim.settle(cron.add({ name: 'j', ...CURRENT }))
-  for (const options of [OLDER, CURRENT, { ...OLDER, ...CURRENT }])
-    expect(await sim.settle(cron.put({ name: 'j', ...options }))).toBe(false)
-})
-
-test('both spellings declare the same job, which is limited and retried', async () => {
+test('a declared job is limited and retried', async () => {
   let attempts = 0
-  const declare = (name: string, options: object) =>
-    sim.settle(
-      sim.createInstance(name).app.schedule(
-        'j',
-        '0 0 1 1 *',
-        ({ signal }) => {
-          attempts++
-          return new Promise<void>((end) => signal.addEventListener('abort', () => end()))
-        },
-        options,
-      ),
-    )
-  const cron = await declare('new', CURRENT)
-  const job = await readJob(cron)
-  expect(await readJob(await declare('old', OLDER))).toEqual(job)
+  const hang = ({ signal }: RunContext) => {
+    attempts++
+    return new Promise<void>((end) => signal.addEventListener('abort', () => end()))
+  }
+  const { app } = sim.createInstance('a')
+  const cron = await sim.settle(app.schedule('j', '0 0 1 1 *', hang, OPTIONS))
   await sim.settle(cron.trigger('j'))
   await sim.run(5_000)
   expect(attempts).toBe(3)
@@ -56,33 +39,20 @@ test.each<[Partial<CronJob>, unknown[]]>([
   [{}, [500, 3, 10]],
   [{ handlerTimeoutMs: 7, attemptsMax: 5 }, [7, 5, 10]],
   [{ handlerTimeoutMs: undefined }, [undefined, 3, 10]],
-  [{ timeoutMs: 7, retry: { attemptsMax: 5 } }, [7, 5, undefined]],
 ])('a job that was read back can be put with %p', async (change, expected) => {
   const cron = new Cron(sim.worker('a').client, 'g')
-  await sim.settle(cron.put({ name: 'j', ...CURRENT }))
+  await sim.settle(cron.put({ name: 'j', ...OPTIONS }))
   await sim.settle(cron.put({ ...(await readJob(cron)), ...change }))
   const { handlerTimeoutMs, attemptsMax, backoffMinMs } = await readJob(cron)
   expect([handlerTimeoutMs, attemptsMax, backoffMinMs]).toEqual(expected)
 })
 
 test.each([
-  [{ handlerTimeoutMs: 1, timeoutMs: 2 }, /timeoutMs is 2. Pass only handlerTimeoutMs/],
-  [{ attemptsMax: 1, retry: { attempts: 2 } }, /retry.attempts is 2. Pass only attemptsMax/],
   [{ attemptsMax: 0 }, /^attemptsMax must/],
   [{ handlerTimeoutMs: 0 }, /^handlerTimeoutMs must/],
 ])('a job with %j is refused', async (options, message) => {
   const cron = new Cron(sim.worker('a').client, 'g')
   await expect(cron.put({ name: 'j', ...options })).rejects.toThrow(message)
-})
-
-test.each<[object, RegExp]>([
-  [{ retry: RETRY }, /Pass attemptsMax/],
-  [{ timeoutMs: 5 }, /pass handlerTimeoutMs to consume/],
-])('a queue names the option to use for %j', (options, message) => {
-  const { app } = sim.createInstance('a')
-  expect(() => new Queue(app.client, 'q', options)).toThrow(message)
-  expect(() => app.queue('q', options)).toThrow(message)
-  expect(() => app.queue('q').consume(() => {}, options)).toThrow(message)
 })
 
 test('the types of a queue need no argument, and a union narrows in a handler', async () => {

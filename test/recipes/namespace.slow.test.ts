@@ -15,7 +15,7 @@ test('a lock can be held once in each namespace', async () => {
   const spaces = [client, client.namespace('a/'), client.namespace('b/')]
   const sessions = await Promise.all(spaces.map((space) => Session.create(space)))
   const locks = await Promise.all(
-    sessions.map((session) => new Mutex(session, 'job').acquire({ timeoutMs: 5_000 })),
+    sessions.map((session) => new Mutex(session, 'job').acquire({ waitMs: 5_000 })),
   )
   expect(new Set(locks.map((lock) => lock.key)).size).toBe(3)
   const { kvs } = await client.kv.getAll({ all: true }, { keysOnly: true })
@@ -27,7 +27,7 @@ test('a lock can be held once in each namespace', async () => {
   const another = await Session.create(spaces[1]!)
   expect(await new Mutex(another, 'job').tryAcquire()).toBeUndefined()
   await locks[1]!.release()
-  const waiting = await new Mutex(another, 'job').acquire({ timeoutMs: 5_000 })
+  const waiting = await new Mutex(another, 'job').acquire({ waitMs: 5_000 })
   expect(waiting.held).toBe(true)
   for (const session of [...sessions, another]) await session.close()
   expect(await client.kv.count({ all: true })).toBe(0)

@@ -1,4 +1,4 @@
-/** Every call that waits for other processes takes `waitMs`, and still its older name `timeoutMs`. */
+/** Every call that waits for other processes takes `waitMs`. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
@@ -23,8 +23,6 @@ interface Row {
   readonly prepare?: Call | false
   /** Code after `waitMs`. Default: `busy`. */
   readonly code?: string
-  /** Code after `timeoutMs`. Default: `deadline-exceeded`. */
-  readonly olderCode?: string
   /** Whether `timeoutMs` has a meaning of its own. */
   readonly takesBoth?: boolean
 }
@@ -63,12 +61,11 @@ const ROWS: Record<string, Row> = {
   ...createLockRows('RWLock.write', (c) => new recipes.RWLock(c, 'x').write),
   ...createLockRows('app.semaphore', (c) => app(c).semaphore('x', { limit: 1 })),
   lock: { call: (c, o) => recipes.lock(c, 'x', o) },
-  'app.lock': { call: (c, o) => app(c).lock('x', o), olderCode: 'busy' },
-  'app.rwLock': { call: (c, o) => app(c).rwLock('x').write.acquire(o), olderCode: 'busy' },
+  'app.lock': { call: (c, o) => app(c).lock('x', o) },
+  'app.rwLock': { call: (c, o) => app(c).rwLock('x').write.acquire(o) },
   'app.once': {
     call: (c, o) => app(c).once('x', nothing, o),
     block: (c) => app(c).once('x', () => new Promise(() => {})),
-    olderCode: 'busy',
   },
   'app.limiter': {
     call: (c, o) => app(c).limiter('x', { limit: 1, intervalMs: 3_600_000 }).acquire(o),
@@ -167,15 +164,12 @@ describe.each(Object.entries(ROWS))('%s', (_, row) => {
     await expectFailure(call(client, { waitMs }), row.code ?? 'busy', waitMs)
   })
 
-  test('gives up after timeoutMs', async () => {
+  test(row.takesBoth ? 'waits for room beyond timeoutMs' : 'refuses timeoutMs', async () => {
     const { client } = await startAfter(block)
-    await expectFailure(call(client, { timeoutMs: 700 }), row.olderCode ?? code, 700)
-  })
-
-  test(row.takesBoth ? 'waits for room beyond timeoutMs' : 'refuses two limits', async () => {
-    const both = call((await startAfter(block)).client, { waitMs: 3_000, timeoutMs: 700 })
-    if (row.takesBoth) await expectFailure(both, code, 3_000)
-    else expect((await sim.failure(both)).message).toMatch(/3000.*700. Pass only waitMs/)
+    if (row.takesBoth)
+      return expectFailure(call(client, { waitMs: 3_000, timeoutMs: 700 }), code, 3_000)
+    const { message } = await sim.failure((async () => call(client, { timeoutMs: 700 }))())
+    expect(message).toMatch(/^Unknown option 'timeoutMs'.*waitMs/)
   })
 
   test('reports a silent cluster', async () => {

@@ -22,35 +22,6 @@ describeReleased('beside released processes', () => {
   })
   afterAll(() => sim.stop())
 
-  async function declare({ Cron }: typeof today, group: string, node: string, schedule: string) {
-    const worker = sim.worker(`${group}-${node}`)
-    const cron = new Cron(worker.client, group, { node, ttlSeconds: 60 })
-    for (const name of NAMES) await sim.settle(cron.declare({ name, schedule }, () => {}))
-    return { worker, cron }
-  }
-
-  async function readJobs(cron: today.Cron) {
-    const jobs = await sim.settle(cron.jobs())
-    return [...new Set(jobs.map(({ job, nodes }) => `${job.schedule} on ${nodes.toSorted()}`))]
-  }
-
-  test('a running cron node sees each job of a new one at once', async () => {
-    const { cron } = await declare(released, 'running', 'old', '@yearly')
-    await declare(today, 'running', 'new', '@monthly')
-    expect(await readJobs(cron)).toEqual(['@monthly on new,old'])
-  })
-
-  test('a cron node that restarts respects the jobs of a new one that is cut off', async () => {
-    await sim.settle((await declare(released, 'restart', 'old', '@yearly')).cron.close())
-    sim.cut((await declare(today, 'restart', 'new', '@monthly')).worker)
-    const { cron } = await declare(released, 'restart', 'again', '@yearly')
-    await sim.run(2_000)
-    expect(await readJobs(cron)).toEqual(['@monthly on again,new', '@monthly on again'])
-    sim.heal()
-    await sim.run(15_000)
-    expect(await readJobs(cron)).toEqual(['@monthly on again,new'])
-  })
-
   test('partitioners agree on all owners while members and weights change', async () => {
     const { client } = sim.worker('partitioners')
     const both = [released, today].map(

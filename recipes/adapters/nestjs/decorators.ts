@@ -20,8 +20,6 @@ type Run = Parameters<JobHandler>[0]
 export interface LockMethodOptions {
   /** How long to wait for another holder, in milliseconds. 0 does not wait. Default: 10,000. */
   readonly waitMs?: number
-  /** @deprecated Use `waitMs`, which means the same. */
-  readonly timeoutMs?: number
   /** Whether the name is shared with other services. Default: false. */
   readonly shared?: boolean
 }

@@ -151,19 +151,13 @@ describe('a request to a service', () => {
       const body = Readable.from(['x', 'y'])
       expect(await ask(dispatcher, { method: 'POST', body })).toBe('xy')
     }
-    const single = dispatcherFor({ ejection: false, retries: 0 })
+    const single = dispatcherFor({ ejection: false, attemptsMax: 1 })
     expect(await countResponses(single, 4, post)).toEqual({ x: 2, ECONNREFUSED: 2 })
-  })
-
-  test('cannot have two numbers of attempts', () => {
-    expect(() => dispatcherFor({ attemptsMax: 2, retries: 2 })).toThrow(/Pass only attemptsMax/)
   })
 
   test.each([
     [{}, 3],
     [{ attemptsMax: 2 }, 2],
-    [{ retries: 1 }, 2],
-    [{ attemptsMax: 4, retries: 3 }, 4],
   ])('with %j has %d attempts', async (options, attempts) => {
     for (const id of ['a', 'b', 'c', 'd']) await register(id, closedPort)
     let tries = 0

@@ -44,8 +44,6 @@ export interface RegistryDispatcherOptions extends ServiceOptions {
   readonly suffix?: string
   /** How many instances to try, including the first, if a request can be repeated. Default: 3. */
   readonly attemptsMax?: number
-  /** @deprecated Use `attemptsMax`, which is larger by 1. */
-  readonly retries?: number
   /** Returns a request's key for the policy `consistent-hash`. */
   readonly key?: (options: Dispatcher.DispatchOptions) => string | undefined
   /** Whether a status counts as a failure of the instance. Default: 502, 503 and 504. */
@@ -58,7 +56,6 @@ const OPTION_NAMES: Known<keyof RegistryDispatcherOptions> = {
   agent: true,
   suffix: true,
   attemptsMax: true,
-  retries: true,
   key: true,
   isFailure: true,
   readyTimeoutMs: true,
@@ -118,8 +115,7 @@ class RegistryDispatcher extends Dispatcher {
     const {
       agent,
       suffix = '.conclave',
-      retries = 2,
-      attemptsMax = retries + 1,
+      attemptsMax = 3,
       key = () => undefined,
       isFailure = isGatewayFailure,
       readyTimeoutMs = 10_000,
@@ -211,16 +207,11 @@ function guardIsFailure(
 /** @throws {ConclaveError} `invalid-argument`. */
 function checkDispatcherOptions(options: RegistryDispatcherOptions): void {
   checkOptionNames(options, OPTION_NAMES)
-  const { agent, suffix = '.conclave', attemptsMax, retries, readyTimeoutMs = 1 } = options
+  const { agent, suffix = '.conclave', attemptsMax, readyTimeoutMs = 1 } = options
   if (agent !== undefined && typeof agent?.dispatch !== 'function')
     throw invalidArgument(`agent must be an undici dispatcher, not ${describeValue(agent)}.`)
   checkString(suffix, 'suffix')
   if (attemptsMax !== undefined) checkInteger(attemptsMax, 'attemptsMax', 1)
-  if (retries !== undefined) checkInteger(retries, 'retries', 0)
-  if (attemptsMax !== undefined && retries !== undefined && attemptsMax !== retries + 1)
-    throw invalidArgument(
-      `attemptsMax is ${attemptsMax}, but retries: ${retries} means ${retries + 1} attempts. Pass only attemptsMax.`,
-    )
   checkPositive(readyTimeoutMs, 'readyTimeoutMs')
   checkOptionalFunction(options.key, 'key')
   checkOptionalFunction(options.isFailure, 'isFailure')

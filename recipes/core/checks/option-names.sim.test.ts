@@ -297,7 +297,7 @@ describe.each(places)('%s', (place) => {
 test('the error suggests the closest known option', async () => {
   const rejection = (options: unknown) =>
     sim.failure((async () => calls['Mutex.acquire']!(options as Wrong))())
-  expect((await rejection({ timeout: 5 })).message).toMatch(/timeout\b.*timeoutMs/)
+  expect((await rejection({ timeout: 5 })).message).toMatch(/timeout\b.*waitMs/)
   expect((await rejection({ Signal: undefined })).message).toMatch(/Signal.*signal/)
 })
 
@@ -339,11 +339,11 @@ test('a string instead of a number is rejected, and the error calls it a string'
   const wrong = [
     () => recipes.Session.create(client, { ttlSeconds: text }),
     () => recipes.Session.create(client, { marginMs: text }),
-    () => new recipes.Mutex(session, 'm').acquire({ timeoutMs: text }),
+    () => new recipes.Mutex(session, 'm').acquire({ waitMs: text }),
     () => new recipes.Semaphore(session, 's', { limit: text }),
     () => new recipes.WorkerIds(session, 'w', { quarantineMs: text }),
     () => new recipes.LeaderSelector(client, 's', { stopTimeoutMs: text }),
-    () => new recipes.Registry(client, 'r').service('s', { ejection: { baseMs: text } }),
+    () => new recipes.Registry(client, 'r').service('s', { ejection: { backoffMinMs: text } }),
     () => new recipes.Topic(client, 't', { retention: { ageMs: '5000' as never } }),
     () => queue.enqueue(1, { delayMs: text }),
     () => queue.consume(() => {}, { handlerTimeoutMs: text }),

@@ -82,7 +82,7 @@ describe.each(['conclave', 'etcd'] as const)('on %s', (server) => {
     )
     let granted = 0
     const acquire = (one: RateLimiter) =>
-      one.acquire({ timeoutMs: 200 }).then(
+      one.acquire({ waitMs: 200 }).then(
         () => granted++,
         () => {},
       )
@@ -146,7 +146,7 @@ test.each([1, 2])(
     await sim.run(1_000)
     for (const worker of fleet.slice(1)) sim.kill(worker)
     await sim.settle(alive!.client.kv.delete('l/bucket'))
-    for (let i = 0; i < 3; i++) await sim.settle(alive!.acquire({ timeoutMs: 5_000 }))
+    for (let i = 0; i < 3; i++) await sim.settle(alive!.acquire({ waitMs: 5_000 }))
     expect(await sim.keys()).toEqual(['l/bucket', 'warm'])
   },
 )
@@ -160,10 +160,10 @@ test('a slow waiter holds back neither a process with a higher rate nor a raised
   await sim.settle(slow.acquire())
   slow.acquire().catch(() => {})
   await sim.run(20)
-  for (let i = 0; i < 5; i++) await sim.settle(fast.acquire({ timeoutMs: 3_000 }))
+  for (let i = 0; i < 5; i++) await sim.settle(fast.acquire({ waitMs: 3_000 }))
   sim.kill(a!)
   await sim.settle(b!.client.kv.put('l/waiters/exact-dead', '3600000'))
-  const waiting = create(c!, 3_600_000).acquire({ timeoutMs: 3_000 })
+  const waiting = create(c!, 3_600_000).acquire({ waitMs: 3_000 })
   await sim.run(1_000)
   await sim.settle(fast.setLimit({ limit: 1, intervalMs: 100 }))
   await expect(sim.settle(waiting)).resolves.toBeUndefined()

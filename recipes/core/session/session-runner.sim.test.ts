@@ -135,10 +135,13 @@ test('all recipes created with a client share a lease', async () => {
 test('a timeout during an outage has the reason for the outage as its cause', async () => {
   const worker = sim.worker('a')
   sim.cut(worker)
-  const error = await sim.failure(lock(worker.client, 'm', { timeoutMs: 20_000 }))
+  const error = await sim.failure(lock(worker.client, 'm', { waitMs: 20_000 }))
   expect(error).toBeInstanceOf(ConclaveError)
-  expect(error.code).toBe('deadline-exceeded')
-  expect(error.cause).toMatchObject({ code: expect.stringMatching(/unavailable|outcome-unknown/) })
+  expect(error.code).toBe('unavailable')
+  expect(error.cause).toMatchObject({
+    code: 'deadline-exceeded',
+    cause: { code: expect.stringMatching(/unavailable|outcome-unknown/) },
+  })
 })
 
 test('the error of an expired session says why the lease expired', async () => {

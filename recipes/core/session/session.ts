@@ -289,11 +289,6 @@ export class Session implements AsyncDisposable {
     return localLock
   }
 
-  /** @internal @deprecated Use {@link getLocalLock}. */
-  seat(key: string): LocalLock {
-    return this.getLocalLock(key)
-  }
-
   /** @internal Whether no object holds or waits for a key of the session. */
   get isIdle(): boolean {
     return this.#localLocks.size === 0

@@ -104,9 +104,6 @@ export class SessionSource implements AsyncDisposable {
     await Promise.all([this.#session, ...this.#renewed].map((session) => session?.close()))
   }
 
-  /** @internal @deprecated Has no effect: a coordinator tells its callbacks itself. */
-  retainUntil(_closesAtMs: number): void {}
-
   /** @internal Aborts all signals as {@link close} does, but revokes the lease only when it has drained. */
   abort(): void {
     this.#controller.abort()

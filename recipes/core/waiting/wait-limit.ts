@@ -5,17 +5,11 @@
  * ends only when others are known to block the call, or when the cluster's own time is up.
  */
 
-import {
-  checkNotNegative,
-  checkOptionNames,
-  describeValue,
-  invalidArgument,
-  type Known,
-} from '../../../client/internal.js'
+import { checkNotNegative, checkOptionNames, type Known } from '../../../client/internal.js'
 import { type BlockLimit, type WaitOptions, withBlockLimit } from './wait-context.js'
 
 /** Options for calls that wait for other processes, as for a lock, a barrier or an item. */
-export interface WaitLimitOptions extends WaitOptions {
+export interface WaitLimitOptions extends Pick<WaitOptions, 'signal'> {
   /**
    * How long to wait for other processes, in milliseconds. With 0, the call takes what is free or
    * ready, and otherwise fails. The cluster gets at least 2 s to respond. Default: no limit.
@@ -29,16 +23,10 @@ export interface WaitLimitOptions extends WaitOptions {
    * extends it.
    */
   readonly waitMs?: number | undefined
-  /** @deprecated Use `waitMs`. This limit includes round trips, and fails with `deadline-exceeded`. */
-  readonly timeoutMs?: number | undefined
 }
 
 /** Names of the {@link WaitLimitOptions}. */
-export const WAIT_LIMIT_NAMES: Known<keyof WaitLimitOptions> = {
-  waitMs: true,
-  signal: true,
-  timeoutMs: true,
-}
+export const WAIT_LIMIT_NAMES: Known<keyof WaitLimitOptions> = { waitMs: true, signal: true }
 
 /** A cluster that responds within this time is not down, in milliseconds. */
 export const RESPONSE_MS = 2_000
@@ -46,16 +34,6 @@ export const RESPONSE_MS = 2_000
 /** Returns whether a wait may be over before the cluster has responded. */
 export function isShortWait(waitMs: number | undefined): waitMs is number {
   return waitMs !== undefined && waitMs < RESPONSE_MS
-}
-
-/** Checks `waitMs`, also against its older name. @throws {ConclaveError} `invalid-argument`. */
-export function checkWaitMs({ waitMs, timeoutMs }: WaitLimitOptions): void {
-  if (waitMs === undefined) return
-  checkNotNegative(waitMs, 'waitMs')
-  if (timeoutMs !== undefined && timeoutMs !== waitMs)
-    throw invalidArgument(
-      `waitMs is ${waitMs}, but its older name timeoutMs is ${describeValue(timeoutMs)}. Pass only waitMs.`,
-    )
 }
 
 /**
@@ -66,8 +44,8 @@ export function checkWaitMs({ waitMs, timeoutMs }: WaitLimitOptions): void {
  */
 export function limitWait(options: WaitLimitOptions, confirm?: BlockLimit['confirm']): WaitOptions {
   checkOptionNames(options, WAIT_LIMIT_NAMES)
-  checkWaitMs(options)
-  const { signal, waitMs, timeoutMs = waitMs } = options
-  if (!isShortWait(waitMs)) return { signal, timeoutMs }
+  const { signal, waitMs } = options
+  if (waitMs !== undefined) checkNotNegative(waitMs, 'waitMs')
+  if (!isShortWait(waitMs)) return { signal, timeoutMs: waitMs }
   return withBlockLimit({ signal, timeoutMs: RESPONSE_MS }, { waitMs, confirm })
 }

@@ -87,7 +87,7 @@ export interface Schedule {
   upcoming(afterMs: number, count: number): number[]
 }
 
-/** A schedule in the form that every released version reads. */
+/** A schedule in the form in which it is stored. */
 export interface PlainSchedule {
   /** In the dialect `unix`, without a prefix. Unchanged if it already had this form. */
   readonly text: string

@@ -4,6 +4,7 @@
  */
 
 import { compare, type Keyspace, op, type RequestOptions } from '../../../client/index.js'
+import { openRunCodec } from './codecs.js'
 import type { CronKeys } from './keys.js'
 import { readJob } from './read-group.js'
 import type { OpenRunRecord } from './records.js'
@@ -37,7 +38,7 @@ export function cancelRuns(
         const mark = client
           .txn()
           .if(compare(key).modRevision('=', modRevision))
-          .then(op.put(key, JSON.stringify({ ...value, isCancelled: true })))
+          .then(op.put(key, openRunCodec.encode({ ...value, isCancelled: true })))
         if (value.isCancelled || (await mark.commit(request)).succeeded) cancelled.add(key)
         else hasConflict = true
       }

@@ -45,7 +45,7 @@ const CHANGES: readonly Change[] = [
   {
     name: 'another interval',
     before: { schedule: '@every 1s', endMs: 0 },
-    after: () => ({ schedule: '@every 500ms', catchUp: 'all', overlap: 'bufferAll' }),
+    after: () => ({ schedule: '@every 500ms', catchUp: 'all', overlap: 'buffer-all' }),
     ticks: [0.5, 1, 1.5, 2, 2.5, 3, 3.5, 4, 4.5, 5],
   },
   {
@@ -137,8 +137,8 @@ const CHANGES: readonly Change[] = [
     name: 'a pause, then a one-time run',
     before: { schedule: EVERY_SECOND, endMs: 0 },
     between: async (node, job) => {
-      await node.cron.pause('', { job })
-      await node.cron.resume('', { job })
+      await node.cron.pause({ job })
+      await node.cron.resume({ job })
     },
     after: (atMs) => ({ runAtMs: atMs - 5_000 }),
     ticks: [-5],

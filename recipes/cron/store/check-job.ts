@@ -15,9 +15,13 @@ import { checkJson } from '../../core/checks/values.js'
 import { toPlainSchedule } from '../schedule/schedule.js'
 import { findTimeZone } from '../schedule/time-zone.js'
 import { checkZoneName } from '../schedule/zone-names.js'
-import type { CronJob, JobAfter, JobRecord, NodeTags, RetryPolicy } from './job.js'
-import { type OverlapOption, toStoredSpelling } from './job.js'
-import { toStoredNames } from './stored-names.js'
+import {
+  type CronJob,
+  getAttemptsMax,
+  type JobAfter,
+  type NodeTags,
+  type OverlapOption,
+} from './job.js'
 import { createTicks } from './ticks.js'
 
 /** The options that both `Cron.put` and `Coordinator.schedule` take. */
@@ -37,8 +41,6 @@ export const JOB_OPTION_NAMES = {
   backoffMinMs: true,
   backoffMaxMs: true,
   handlerTimeoutMs: true,
-  retry: true,
-  timeoutMs: true,
   jitterMs: true,
   startMs: true,
   endMs: true,
@@ -48,8 +50,7 @@ export const JOB_OPTION_NAMES = {
   historyAgeMs: true,
 } as const
 
-/** Includes the fields that `Cron.jobs` adds, so that `put` takes a job from its result. */
-const JOB_NAMES: Known<keyof (CronJob & JobRecord)> = {
+const JOB_NAMES: Known<keyof CronJob> = {
   name: true,
   schedule: true,
   runAtMs: true,
@@ -59,18 +60,6 @@ const JOB_NAMES: Known<keyof (CronJob & JobRecord)> = {
   handler: true,
   tags: true,
   ...JOB_OPTION_NAMES,
-  sinceMs: true,
-  times: true,
-  declaration: true,
-}
-
-const RETRY_NAMES: Known<keyof RetryPolicy> = {
-  attemptsMax: true,
-  backoffMinMs: true,
-  backoffMaxMs: true,
-  attempts: true,
-  minMs: true,
-  maxMs: true,
 }
 
 const AFTER_NAMES: Known<keyof JobAfter> = { job: true, on: true }
@@ -91,30 +80,21 @@ const OVERLAP_OPTIONS: readonly OverlapOption[] = [
 ]
 
 /**
- * Checks a job, and converts it to the form that every released version reads: its schedule has no
- * dialect or prefix. Accepts abbreviations of time zones; see {@link checkJobZone}.
+ * Checks a job, and returns a copy whose schedule has no dialect or prefix. Accepts
+ * abbreviations of time zones; see {@link checkJobZone}.
  *
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly string[] } {
   checkJob(given)
-  const { dialect: _dialect, ...fields } = toStoredNames(withOwnData(given))
-  const { overlap, recover } = given
-  // The fields keep their order, since records are compared as text.
-  const rest = {
-    ...(fields as Omit<typeof fields, 'overlap' | 'recover'>),
-    ...(overlap && { overlap: toStoredSpelling(overlap) }),
-    ...(recover && { recover: toStoredSpelling(recover) }),
-  }
-  const { retry } = rest
-  const isEndless = retry !== undefined && (retry.attemptsMax ?? retry.attempts) === undefined
-  const ofRetry = isEndless ? [ENDLESS_RETRIES] : []
+  const { dialect: _dialect, ...rest } = withOwnData(given)
+  const ofRetry = Number.isFinite(getAttemptsMax(rest)) ? [] : [ENDLESS_RETRIES]
   if (given.schedule === undefined) return { job: rest, warnings: ofRetry }
   const { text, timeZone, warnings } = readSchedule(given.schedule, given)
   const job = { ...rest, schedule: text, ...(timeZone !== undefined && { timeZone }) }
   if (timeZone !== undefined && findTimeZone(timeZone) === undefined) checkJobZone(job)
   // Throws if the expression is invalid.
-  createTicks({ ...job, sinceMs: 0 })
+  createTicks(job)
   return { job, warnings: [...warnings, ...ofRetry] }
 }
 
@@ -164,13 +144,9 @@ function checkJob(job: CronJob): void {
     throw invalidArgument(`removeWhenDone needs runAtMs or runInMs in the job '${job.name}'.`)
 }
 
-function checkParts({ retry, after, tags, pauseOnFailure, timeZone, dst }: CronJob): void {
+function checkParts({ after, tags, pauseOnFailure, timeZone, dst }: CronJob): void {
   if (timeZone !== undefined) checkString(timeZone, 'timeZone')
   checkOneOf(dst, ['debian', 'skip', 'twice'], 'dst')
-  if (retry !== undefined) {
-    checkObject(retry, 'retry', '{ attemptsMax: 3 }')
-    checkOptionNames(retry, RETRY_NAMES)
-  }
   if (after !== undefined) {
     checkObject(after, 'after', "{ job: 'import' }")
     checkOptionNames(after, AFTER_NAMES)
@@ -197,7 +173,7 @@ export function checkTags(tags: NodeTags): void {
 }
 
 function checkNumbers(job: CronJob): void {
-  const { retry, startMs, endMs } = job
+  const { startMs, endMs } = job
   checkOptionalWhole(job.runAtMs, 'runAtMs', 0)
   checkOptionalWhole(job.runInMs, 'runInMs', Number.MIN_SAFE_INTEGER)
   checkOptionalWhole(job.graceMs, 'graceMs', 0)
@@ -207,7 +183,6 @@ function checkNumbers(job: CronJob): void {
   checkOptionalWhole(job.backoffMinMs, 'backoffMinMs', 0)
   checkOptionalWhole(job.backoffMaxMs, 'backoffMaxMs', 0)
   checkOptionalWhole(job.handlerTimeoutMs, 'handlerTimeoutMs', 1)
-  checkOptionalWhole(job.timeoutMs, 'timeoutMs', 1)
   checkOptionalWhole(job.jitterMs, 'jitterMs', 0)
   checkOptionalWhole(startMs, 'startMs', 0)
   checkOptionalWhole(endMs, 'endMs', 0)
@@ -216,11 +191,6 @@ function checkNumbers(job: CronJob): void {
   checkOptionalWhole(job.runsMax, 'runsMax', 1)
   checkOptionalWhole(job.historyMax, 'historyMax', 0)
   checkOptionalWhole(job.historyAgeMs, 'historyAgeMs', 0)
-  if (retry === undefined) return
-  for (const name of ['attemptsMax', 'attempts'] as const)
-    checkOptionalWhole(retry[name], `retry.${name}`, 1, ATTEMPTS_MAX)
-  for (const name of ['backoffMinMs', 'backoffMaxMs', 'minMs', 'maxMs'] as const)
-    checkOptionalWhole(retry[name], `retry.${name}`, 0)
 }
 
 function checkAfter({ name, after }: CronJob): void {
@@ -232,10 +202,7 @@ function checkAfter({ name, after }: CronJob): void {
 }
 
 function checkOneOf(value: string | undefined, allowed: readonly string[], label: string): void {
-  if (
-    value !== undefined &&
-    !allowed.some((one) => value === one || value === toStoredSpelling(one))
-  )
+  if (value !== undefined && !allowed.includes(value))
     throw invalidArgument(
       `${label} must be one of ${allowed.join(', ')}, not ${describeValue(value)}.`,
     )

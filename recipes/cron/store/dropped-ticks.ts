@@ -55,7 +55,7 @@ export interface DroppedTicks {
 export interface DroppedSeries extends DroppedTicks {
   /** The scheduled time after which its key is named. */
   readonly keyMs: number
-  /** `ticks` of the counter. Nodes before 0.5 keep a series there, although they start runs. */
+  /** `ticks` of the counter. If a stored counter has another value, a run has followed the series. */
   readonly ticks: number
 }
 

@@ -1,10 +1,9 @@
 /** The state of a job, as `Cron.jobs` returns it. */
 
-import type { JobRecord } from './job.js'
+import { type CronJob, toDefinition } from './job.js'
 import { computeCountedUpToMs } from './job-times.js'
 import type { LiveIndex } from './live-index.js'
-import type { LaneState, MarkerRecord, PauseRecord } from './records.js'
-import { withOptionNames } from './stored-names.js'
+import type { MarkerRecord } from './records.js'
 
 /** An active run. */
 export interface RunningRun extends Omit<MarkerRecord, 'by'> {
@@ -20,9 +19,17 @@ export interface RunningRun extends Omit<MarkerRecord, 'by'> {
 
 /** A job and its state. */
 export interface JobInfo {
-  readonly job: JobRecord
-  /** Set if the job or the whole group is paused. */
-  readonly paused: PauseRecord | undefined
+  /** The job as `put` takes it. One that was put with `runInMs` has `runAtMs` instead. */
+  readonly job: CronJob
+  /** Set if the job or the whole group is paused: why, by whom, and when. */
+  readonly paused:
+    | {
+        readonly paused: boolean
+        readonly note: string
+        readonly by: string
+        readonly atMs: number
+      }
+    | undefined
   /** Next tick, in milliseconds since 1970; undefined if there is none or the job is paused. */
   readonly nextMs: number | undefined
   /** Nodes that can run the job; the first is responsible, and standby nodes come last. */
@@ -31,14 +38,25 @@ export interface JobInfo {
    * Last handled tick and tick counts, by lane. A job has one lane, whose name is empty, or several
    * if each tick runs on several nodes.
    */
-  readonly counters: Readonly<Record<string, Omit<LaneState, 'by'>>>
+  readonly counters: {
+    readonly [lane: string]: {
+      /** Latest tick that was claimed, skipped or missed. Earlier ticks do not run. */
+      readonly lastMs: number
+      /** Number of ticks that have run or were buffered. */
+      readonly ticks: number
+      /** Number of ticks skipped because a run was active. */
+      readonly skipped: number
+      /** Number of ticks that no node ran in time; at most 1000 are counted at once. */
+      readonly missed: number
+    }
+  }
   readonly running: readonly RunningRun[]
   /** Number of waiting runs: buffered, triggered, or about to be retried. */
   readonly waiting: number
 }
 
 /** Returns the pause of a job, or else that of its group. Undefined if neither is paused. */
-export function findActivePause(index: LiveIndex, name: string): PauseRecord | undefined {
+export function findActivePause(index: LiveIndex, name: string): JobInfo['paused'] {
   const pause = index.pausesFor(name).find((one) => one?.value.paused)?.value
   return pause && { paused: true, note: pause.note, by: pause.by, atMs: pause.atMs }
 }
@@ -47,7 +65,7 @@ export function findActivePause(index: LiveIndex, name: string): PauseRecord | u
 export function createJobInfo(index: LiveIndex, name: string, nowMs: number): JobInfo {
   const job = index.jobs.get(name)!
   const paused = findActivePause(index, name)
-  const counters: Record<string, Omit<LaneState, 'by'>> = {}
+  const counters: Record<string, JobInfo['counters'][string]> = {}
   const running: RunningRun[] = []
   let lastMs = nowMs
   let waiting = 0
@@ -78,5 +96,5 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
   const isOver = Object.values(counters).some(({ ticks }) => ticks >= runsMax)
   const nextMs = paused === undefined && !isOver ? job.ticks.next(lastMs) : undefined
   const nodes = index.placement.assign(job.value).eligible
-  return { job: withOptionNames(job.value), paused, nextMs, nodes, counters, running, waiting }
+  return { job: toDefinition(job.value), paused, nextMs, nodes, counters, running, waiting }
 }

@@ -86,7 +86,7 @@ describe.each(['before', 'after'])('if the cluster goes down %s the first respon
     ['add', (cron) => cron.add({ name: 'other' })],
     ['remove', (cron) => cron.remove('work')],
     ['pause', (cron) => cron.pause()],
-    ['resume', (cron) => cron.resume('note')],
+    ['resume', (cron) => cron.resume({ note: 'note' })],
     ['trigger', (cron) => cron.trigger('work')],
     ['backfill', (cron) => cron.backfill('work', 0, 7_200_000)],
     ['jobs', (cron) => cron.jobs()],

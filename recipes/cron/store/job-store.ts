@@ -14,7 +14,8 @@ import { hasCode } from '../../core/errors.js'
 import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { Slices } from '../../core/slices.js'
 import { checkJobZone } from './check-job.js'
-import { type CronJob, jobCodec } from './job.js'
+import { jobCodec } from './codecs.js'
+import type { CronJob } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
 import { createJobRecord } from './job-record.js'
 import { computeCountedUpToMs, hasOtherDelay } from './job-times.js'
@@ -87,7 +88,7 @@ export class JobStore {
         // A program that puts a job with an abbreviation at every start must still start.
         if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
         const record = createJobRecord(job, nowMs, stored)
-        const text = JSON.stringify(record)
+        const text = jobCodec.encode(record)
         const isSame = kv?.text() === text
         const keepsTime = record.runAtMs !== undefined && record.runAtMs === stored?.value.runAtMs
         const tick = keepsTime ? await this.#readSingleTick(job.name, request) : undefined
@@ -103,7 +104,7 @@ export class JobStore {
         if (isSame && !isNew) return { isWritten: false, revision: modRevision, isDelayIgnored }
         unanswered = {
           key,
-          text: isNew ? JSON.stringify(createJobRecord(job, nowMs)) : text,
+          text: isNew ? jobCodec.encode(createJobRecord(job, nowMs)) : text,
           fence: this.#keys.fence,
           readRevision: read.revision,
         }

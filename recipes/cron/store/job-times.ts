@@ -32,7 +32,7 @@ export function computeRunAtMs(
 ): number | undefined {
   const { runAtMs, runInMs } = job
   if (runInMs === undefined) return runAtMs
-  // Records written by the first release do not show whether `runInMs` was used.
+  // A record without `times` does not show whether `runInMs` was used.
   const isDelay = before?.times === undefined || before.times.isDelay === true
   return (isDelay ? before?.runAtMs : undefined) ?? wallMs + Math.max(0, runInMs)
 }

@@ -1,27 +1,9 @@
-/** Jobs as programs define them and as they are stored. */
+/** Jobs as programs define them, and their records. */
 
-import { json } from '../../../client/index.js'
 import type { CronDialect, DstRule } from '../schedule/schedule.js'
 
 /** Properties of a node, such as `{ role: 'web', zone: 'a' }`. */
 export type NodeTags = Readonly<Record<string, string>>
-
-/** Values of options, and their spelling in records. Options accept that spelling too. */
-const STORED_SPELLINGS = {
-  'buffer-one': 'bufferOne',
-  'buffer-all': 'bufferAll',
-  'cancel-other': 'cancelOther',
-  'terminate-other': 'terminateOther',
-  'mark-lost': 'markLost',
-} as const
-type Spellings = typeof STORED_SPELLINGS
-
-/** Returns the value of `overlap` or `recover` as records spell it, which every version reads. */
-export function toStoredSpelling<T extends string>(value: T) {
-  const stored =
-    Object.hasOwn(STORED_SPELLINGS, value) && STORED_SPELLINGS[value as keyof Spellings]
-  return (stored || value) as T extends keyof Spellings ? Spellings[T] : T
-}
 
 /**
  * What happens to a run that is due while an earlier run of the job is active.
@@ -35,19 +17,11 @@ export function toStoredSpelling<T extends string>(value: T) {
  * - `allow`: both run; at most 100 runs are active.
  */
 export type OverlapOption =
+  | 'skip'
   | 'buffer-one'
   | 'buffer-all'
   | 'cancel-other'
   | 'terminate-other'
-  | OverlapPolicy
-
-/** An {@link OverlapOption} as records spell it. */
-export type OverlapPolicy =
-  | 'skip'
-  | 'bufferOne'
-  | 'bufferAll'
-  | 'cancelOther'
-  | 'terminateOther'
   | 'allow'
 
 /**
@@ -59,24 +33,6 @@ export type OverlapPolicy =
  *   are more than `catchUpMax`, only the latest ones run.
  */
 export type CatchUp = 'skip' | 'one' | 'all'
-
-/** The retry options of a job as its record stores them, and as the older option `retry` takes them. */
-export interface RetryPolicy {
-  /** Maximum number of attempts per run, from 1 to 1000. Default: no limit. */
-  readonly attemptsMax?: number
-  /**
-   * Delay before the second attempt, in milliseconds. It doubles with each attempt. Default: 1000.
-   */
-  readonly backoffMinMs?: number
-  /** Longest delay, in milliseconds. Default: 60,000, or `backoffMinMs` if that is greater. */
-  readonly backoffMaxMs?: number
-  /** @deprecated Use `attemptsMax`. */
-  readonly attempts?: number
-  /** @deprecated Use `backoffMinMs`. */
-  readonly minMs?: number
-  /** @deprecated Use `backoffMaxMs`. */
-  readonly maxMs?: number
-}
 
 /** Makes a job run each time another job has finished. */
 export interface JobAfter {
@@ -190,7 +146,7 @@ export interface CronJob {
    * after ten repeats. If the response to a claim is lost together with the session, the run counts
    * as crashed although its handler was never called.
    */
-  readonly recover?: 'mark-lost' | 'rerun' | 'markLost'
+  readonly recover?: 'mark-lost' | 'rerun'
   /**
    * Maximum number of attempts per run, from 1 to 1000. Default: 1, so a failed run is not retried;
    * no limit if `backoffMinMs` or `backoffMaxMs` is set.
@@ -211,10 +167,6 @@ export interface CronJob {
    * as failed. Default: no limit.
    */
   readonly handlerTimeoutMs?: number
-  /** @deprecated Use `attemptsMax`, `backoffMinMs` and `backoffMaxMs`. */
-  readonly retry?: RetryPolicy
-  /** @deprecated Use `handlerTimeoutMs`. */
-  readonly timeoutMs?: number
   /**
    * Delays each tick by up to this many milliseconds, but not beyond the next tick. Default: 0.
    *
@@ -251,10 +203,7 @@ export interface CronJob {
   readonly historyAgeMs?: number
 }
 
-/**
- * The call to `put` that set a job's current schedule. The first release neither writes nor reads
- * this field.
- */
+/** The call to `put` that set a job's current schedule. */
 export interface ScheduleChange {
   /** Wall clock of the client that called `put`, in milliseconds since 1970. */
   readonly atMs: number
@@ -265,23 +214,15 @@ export interface ScheduleChange {
   readonly revision?: number
   /** Whether the job was put with `runInMs`. */
   readonly isDelay?: true
-  /** The value of `runInMs`. Version 0.1 does not write it. */
+  /** The value of `runInMs`. Not every stored record has it. */
   readonly delayMs?: number
 }
 
-/**
- * A job as stored. The record keeps the time limit in `timeoutMs` and the retry options in `retry`.
- * A job from `Cron.jobs` also has them under their current names, which are not enumerable.
- */
+/** A job with the fields that a put adds. `jobCodec` stores it. */
 export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
-  readonly overlap?: OverlapPolicy
-  readonly recover?: 'markLost' | 'rerun'
   /** When the job was first put or its schedule last changed. Only later ticks are due. */
   readonly sinceMs: number
-  /**
-   * The call to `put` that set the current schedule. Absent in records that the first release
-   * wrote.
-   */
+  /** The call to `put` that set the current schedule. Not every stored record has it. */
   readonly times?: ScheduleChange
   /**
    * Set if a coordinator declares the job: a digest of its options, and those of the declarations
@@ -289,8 +230,6 @@ export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
    */
   readonly declaration?: { readonly digest: string; readonly replaced: readonly string[] }
 }
-
-export const jobCodec = json<JobRecord>()
 
 const DAY_MS = 86_400_000
 
@@ -301,8 +240,26 @@ export const DEFAULTS = {
   graceMs: 60_000,
   windowMs: DAY_MS,
   catchUpMax: 100,
-  recover: 'markLost',
+  recover: 'mark-lost',
+  backoffMinMs: 1_000,
+  backoffMaxMs: 60_000,
   jitterMs: 0,
   historyMax: 100,
   historyAgeMs: 7 * DAY_MS,
 } as const satisfies Partial<CronJob>
+
+/** Returns the maximum number of attempts per run, which is infinite with only a backoff. */
+export function getAttemptsMax({ attemptsMax, backoffMinMs, backoffMaxMs }: CronJob): number {
+  const hasBackoff = (backoffMinMs ?? backoffMaxMs) !== undefined
+  return attemptsMax ?? (hasBackoff ? Number.POSITIVE_INFINITY : 1)
+}
+
+/** Returns a job as `put` takes it, without the fields that a put adds. */
+export function toDefinition({
+  sinceMs: _ms,
+  times: _times,
+  declaration: _declaration,
+  ...job
+}: JobRecord): CronJob {
+  return job
+}

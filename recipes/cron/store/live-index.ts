@@ -6,7 +6,8 @@
  */
 
 import type { KeyValue } from '../../../client/index.js'
-import { type JobRecord, jobCodec } from './job.js'
+import { jobCodec, openRunCodec } from './codecs.js'
+import type { JobRecord } from './job.js'
 import type { CronKeys, KeyParts, LaneId } from './keys.js'
 import { parseLaneName, WHOLE_GROUP } from './keys.js'
 import { listPeriods } from './pause-record.js'
@@ -18,7 +19,6 @@ import {
   markerCodec,
   memberCodec,
   type OpenRunRecord,
-  openRunCodec,
   pauseCodec,
   type StoredLaneState,
   type StoredPause,

@@ -61,7 +61,7 @@ test.each([{ job: 'failing' }, {}])(
     const { cron } = node
     const attempts: number[] = []
     cron.handle('failing', ({ attempt }) => Promise.reject(new Error(`${attempts.push(attempt)}`)))
-    await sim.put(node, { name: 'failing', retry: { attemptsMax: 2, backoffMinMs: 4_000 } })
+    await sim.put(node, { name: 'failing', attemptsMax: 2, backoffMinMs: 4_000 })
     await sim.settle(cron.trigger('failing'))
     await sim.until('the first attempt', () => attempts.length === 1)
     for (const [call, expected] of [

@@ -15,7 +15,8 @@ import { describeValue, invalidArgument, randomId } from '../../../client/intern
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { checkOverlap } from './check-job.js'
-import { DEFAULTS, type OverlapOption, toStoredSpelling } from './job.js'
+import { openRunCodec } from './codecs.js'
+import { DEFAULTS, type OverlapOption } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
 import type { IndexedJob } from './live-index.js'
 import { noteNode } from './placement.js'
@@ -64,7 +65,7 @@ export async function triggerRun(
       cause: 'trigger',
     })
     const overrides = {
-      ...(overlap && { overlap: toStoredSpelling(overlap) }),
+      ...(overlap && { overlap }),
       ...(data !== undefined && { data }),
     }
     return { ...record, ...overrides }
@@ -104,7 +105,7 @@ export async function backfillRuns(
       )
     const run = `${runName(tickMs)}-${suffix}`
     const fields = { run, scheduledMs: tickMs, dueMs: nowMs, cause: 'backfill' } as const
-    const overrides = { overlap: toStoredSpelling(overlap), ...(data !== undefined && { data }) }
+    const overrides = { overlap, ...(data !== undefined && { data }) }
     for (const lane of lanes) records.push({ ...createWaitingRun(job, lane, fields), ...overrides })
   }
   await writeAll(client, keys, { job, revision }, records, options)
@@ -157,7 +158,7 @@ async function writeAll(
 ): Promise<void> {
   const [first] = records
   if (first === undefined) return
-  const bytes = Buffer.byteLength(keys.openRun(first, first.run) + JSON.stringify(first))
+  const bytes = Buffer.byteLength(keys.openRun(first, first.run) + openRunCodec.encode(first))
   const size = Math.max(1, Math.min(WRITES_MAX, Math.floor(BYTES_MAX / bytes)))
   for (let i = 0; i < records.length; i += size)
     revision = await writePart(client, keys, { job, revision }, records.slice(i, i + size), options)
@@ -176,7 +177,7 @@ function writePart(
 ): Promise<number> {
   const puts = records.map((one) => ({
     key: keys.openRun(one, one.run),
-    text: JSON.stringify(one),
+    text: openRunCodec.encode(one),
   }))
   const first = { ...puts[0]!, fence: keys.fence, readRevision }
   const what = `more runs of the job '${job.value.name}'`

@@ -24,15 +24,11 @@ const CASES: [string, string, (options: Wrong) => unknown][] = [
     (o) => cron.put({ ...{ name: 'a', schedule: '* * * * *' }, ...(o as object) }),
   ],
   [
-    'timeout',
-    'timeoutMs',
+    'handlerTimeout',
+    'handlerTimeoutMs',
     (o) => cron.add({ ...{ name: 'a', schedule: '* * * * *' }, ...(o as object) }),
   ],
-  [
-    'attemptMax',
-    'attemptsMax',
-    (o) => cron.put({ name: 'a', retry: { ...{ attemptsMax: 2 }, ...(o as object) } }),
-  ],
+  ['attemptMax', 'attemptsMax', (o) => cron.put({ name: 'a', ...(o as object) })],
   [
     'jobs',
     'job',
@@ -41,8 +37,6 @@ const CASES: [string, string, (options: Wrong) => unknown][] = [
   ['timeout', 'timeoutMs', (o) => cron.put({ name: 'a' }, o)],
   ['timeout', 'timeoutMs', (o) => cron.add({ name: 'a' }, o)],
   ['timeout', 'timeoutMs', (o) => cron.remove('a', o)],
-  ['jobs', 'job', (o) => cron.pause('', o)],
-  ['jobs', 'job', (o) => cron.resume('', o)],
   ['jobs', 'job', (o) => cron.pause(o)],
   ['jobs', 'job', (o) => cron.resume(o)],
   ['overlaps', 'overlap', (o) => cron.trigger('a', o)],
@@ -52,7 +46,6 @@ const CASES: [string, string, (options: Wrong) => unknown][] = [
   ['timeout', 'timeoutMs', (o) => cron.next('a', 1, o)],
   ['limits', 'limit', (o) => cron.history('a', o)],
   ['timeout', 'timeoutMs', (o) => cron.start(o)],
-  ['drain', 'drainMs', (o) => cron.stop(o)],
   ['drain', 'drainMs', (o) => cron.close(o)],
   ['ttlSecond', 'ttlSeconds', (o) => new Cron(cron.client, 'g', o)],
   ['ttlSecond', 'ttlSeconds', (o) => newGoJob(cron.client, 'g', 'n', o)],
@@ -84,10 +77,4 @@ test('the cases above cover every call that takes options', () => {
   )
   expect(places.length).toBeGreaterThan(9)
   for (const place of places) expect(source).toContain(place.split('.').at(-1))
-})
-
-test('a job from the result of jobs() can be passed to put()', async () => {
-  await sim.settle(cron.put({ name: 'again', schedule: '0 0 * * *' }))
-  const { job } = (await sim.settle(cron.jobs()))[0]!
-  expect(await sim.settle(cron.put({ ...job, data: 1 } as never))).toBe(true)
 })

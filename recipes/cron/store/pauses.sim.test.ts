@@ -47,32 +47,20 @@ test('pausing or resuming a job that does not exist is rejected', async () => {
   expect((await sim.failure(node.cron.resume({ job: 'invoice' }))).code).toBe('not-found')
 })
 
-test('a note that is the name of a job is rejected, and any other note pauses the group', async () => {
-  for (const call of [node.cron.pause('invoices'), node.cron.resume('invoices')])
-    expect(await sim.failure(call)).toMatchObject({
-      code: 'invalid-argument',
-      message: expect.stringContaining("{ job: 'invoices' }"),
-    })
-  expect(await pausedJobs()).toEqual([])
-  expect(await sim.settle(node.cron.pause('maintenance'))).toBe(true)
-  expect(await pausedJobs()).toEqual(['invoices', 'reports'])
-})
-
-test('resume(undefined, { job }), which the first release allows, resumes only that job', async () => {
-  const released = node.cron.resume as (note?: string, options?: object) => Promise<boolean>
-  await sim.settle(node.cron.pause({ job: 'invoices' }))
+test.each([
+  [['invoices']],
+  [['audit', { job: 'invoices' }]],
+  [[undefined, { job: 'invoices' }]],
+  [[{}, { job: 'invoices' }]],
+])('the arguments %j are refused, and change no job', async (args) => {
   await sim.settle(node.cron.pause({ job: 'reports' }))
-  await sim.settle(released.call(node.cron, undefined, { job: 'invoices' }))
-  expect(await pausedJobs()).toEqual(['reports'])
-})
-
-test('pause(text) says once that it paused the whole group', async () => {
-  const cron = sim.createUnheardCron('admin')
-  await sim.settle(cron.pause('audit', { job: 'invoices' }))
-  await sim.settle(cron.pause({ note: 'maintenance' }))
-  expect(sim.logged).toEqual([])
-  for (const note of ['invoice', 'again']) await sim.settle(cron.pause(note))
-  expect(sim.logged).toEqual([expect.stringMatching(/pause\('invoice'\).*paused the whole group/)])
+  for (const method of [node.cron.pause, node.cron.resume]) {
+    expect(await sim.failure(Reflect.apply(method, node.cron, args))).toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringContaining('{ job'),
+    })
+    expect(await pausedJobs()).toEqual(['reports'])
+  }
 })
 
 test.each(['pause', 'resume'] as const)('%s({ job: undefined }) warns once', async (method) => {

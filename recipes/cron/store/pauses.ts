@@ -10,7 +10,6 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
-import { invalidArgument, pickRequestOptions } from '../../../client/internal.js'
 import { type CronKeys, WHOLE_GROUP } from './keys.js'
 import { createPauseRecord } from './pause-record.js'
 import { createNoJobError } from './read-group.js'
@@ -72,26 +71,4 @@ export function writePause(
       `Could not write '${key}': other clients changed it ${CONFLICTS_MAX} times in the meantime.`,
     )
   })
-}
-
-/**
- * Rejects calls such as `pause('invoices')` if `invoices` is a job. A string argument is taken as
- * the note, so the call would pause the whole group instead of that job.
- *
- * @param method `pause` or `resume`.
- * @throws {ConclaveError} `invalid-argument`: the group has a job with this name.
- */
-export async function checkNoteIsNotJobName(
-  client: Keyspace,
-  keys: CronKeys,
-  method: string,
-  note: string,
-  options: RequestOptions,
-): Promise<void> {
-  // Job names are not empty and do not contain `/`.
-  if (note === '' || note.includes('/')) return
-  if ((await client.kv.get(keys.job(note), pickRequestOptions(options))) === null) return
-  throw invalidArgument(
-    `${method}('${note}') would ${method} every job in the group, with '${note}' as the note. Call ${method}({ job: '${note}' }), or ${method}({ note: '${note}' }) for the whole group.`,
-  )
 }

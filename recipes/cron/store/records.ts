@@ -3,7 +3,7 @@
 import { json, type ValueCodec } from '../../../client/index.js'
 import { type Failure, hideStoredPasswords } from '../../core/failure-record.js'
 import type { DroppedSeries } from './dropped-ticks.js'
-import type { NodeTags, OverlapPolicy } from './job.js'
+import type { NodeTags, OverlapOption } from './job.js'
 import type { LaneId } from './keys.js'
 
 /** A reading of a node's wall clock, stored in the node's record. */
@@ -26,16 +26,13 @@ export interface MemberRecord {
   readonly declared?: readonly string[] | undefined
   /** When it joined. */
   readonly sinceMs: number
-  /** Its wall clock at the time of writing. The first release does not write it. */
+  /** Its wall clock at the time of writing. Absent while it stands by. */
   readonly clock?: ClockReading
-  /** Whether it understands an {@link AdditionRecord}. Versions before 0.3 do not. */
+  /** Nodes of 0.6 write an {@link AdditionRecord} only if every member has this field. */
   readonly readsAdditions?: true
 }
 
-/**
- * Jobs that a node has declared since it wrote its {@link MemberRecord}. Versions before 0.3 read
- * it as a node without handlers, and so respect its declarations.
- */
+/** Jobs that a node has declared since it wrote its {@link MemberRecord}. */
 export interface AdditionRecord {
   /** Name of the node. */
   readonly addsTo: string
@@ -61,7 +58,7 @@ export interface LaneState {
   readonly by: string
 }
 
-/** A counter as it is stored. Nodes before 0.5 keep the further fields as they are. */
+/** A counter as it is stored. */
 export interface StoredLaneState extends LaneState {
   /** The latest ticks that did not run, until a run starts. */
   readonly dropped?: DroppedSeries | undefined
@@ -77,7 +74,7 @@ export interface OpenRunRecord extends LaneId {
   readonly run: string
   readonly scheduledMs: number
   readonly cause: RunCause
-  readonly overlap: OverlapPolicy
+  readonly overlap: OverlapOption
   readonly phase: 'waiting' | 'running'
   /** Earliest start. */
   readonly dueMs: number
@@ -131,8 +128,8 @@ export type PausePeriod = readonly [fromMs: number, toMs: number]
 /** A pause record as stored. */
 export interface StoredPause extends PauseRecord {
   /**
-   * The pauses that have ended, oldest first. Without this field, which released versions neither
-   * write nor read, the pause counts as having begun in 1970.
+   * The pauses that have ended, oldest first. Without this field, the pause
+   * counts as having begun in 1970.
    */
   readonly periods?: readonly PausePeriod[]
 }
@@ -170,7 +167,7 @@ export interface RunRecord extends LaneId {
   readonly outcome: RunOutcome
   /** What the handler threw, or why it timed out, with its causes. At most 1,000 characters. */
   readonly error?: string
-  /** The same as `error`, with the code and the stack. Absent if an older version ran the job. */
+  /** The same as `error`, with the code and the stack. Not every stored run has it. */
   readonly failure?: Failure
   /** The first and the last 4096 characters that the handler logged. */
   readonly log?: string
@@ -179,7 +176,6 @@ export interface RunRecord extends LaneId {
 
 export const memberCodec = json<MemberRecord | AdditionRecord>()
 export const stateCodec = json<StoredLaneState>()
-export const openRunCodec = jsonWithFailure<OpenRunRecord>()
 export const markerCodec = json<MarkerRecord>()
 export const pauseCodec = jsonWithFailure<StoredPause>()
 export const runCodec = jsonWithFailure<RunRecord>()

@@ -2,7 +2,7 @@
  * Keeps the cron groups in a backup from repeating what they did after the backup was taken.
  *
  * Each group gets a pause that lasts from 1970 to the end of the old cluster. This covers every job
- * and lane, and nodes of all versions respect it. Waiting and active runs are deleted, because they
+ * and lane. Waiting and active runs are deleted, because they
  * may have finished since.
  */
 

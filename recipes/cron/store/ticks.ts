@@ -6,7 +6,7 @@
 import { nameHash } from '../schedule/name-hash.js'
 import { dependsOnName } from '../schedule/parse-field.js'
 import { parsePlainSchedule } from '../schedule/schedule.js'
-import type { JobRecord } from './job.js'
+import type { CronJob } from './job.js'
 import type { PausePeriod } from './records.js'
 
 /** Ticks in milliseconds since 1970. */
@@ -20,7 +20,7 @@ export interface Ticks {
 const NEVER: Ticks = { next: () => undefined, previous: () => undefined }
 
 /** @throws {ConclaveError} `invalid-argument`: the expression or the time zone is invalid. */
-export function createTicks(job: JobRecord): Ticks {
+export function createTicks(job: CronJob): Ticks {
   return applyBounds(job, createUnboundedTicks(job))
 }
 
@@ -29,7 +29,7 @@ export class SharedTicks {
   readonly #entries = new Map<string, { readonly ticks: Ticks; jobs: number }>()
 
   /** Same as {@link createTicks}. Call {@link release} when the job is gone. */
-  acquire(job: JobRecord): Ticks {
+  acquire(job: CronJob): Ticks {
     const key = toScheduleKey(job)
     if (key === undefined) return createTicks(job)
     const entry = this.#entries.get(key) ?? { ticks: createUnboundedTicks(job), jobs: 0 }
@@ -37,19 +37,19 @@ export class SharedTicks {
     return applyBounds(job, entry.ticks)
   }
 
-  release(job: JobRecord): void {
+  release(job: CronJob): void {
     const key = toScheduleKey(job)
     if (key !== undefined && --this.#entries.get(key)!.jobs === 0) this.#entries.delete(key)
   }
 }
 
 /** Returns undefined if no other job can have the same ticks. */
-function toScheduleKey({ schedule, timeZone, dst, runAtMs }: JobRecord): string | undefined {
+function toScheduleKey({ schedule, timeZone, dst, runAtMs }: CronJob): string | undefined {
   if (schedule === undefined || runAtMs !== undefined || dependsOnName(schedule)) return undefined
   return `${dst} ${timeZone} ${schedule}`
 }
 
-function applyBounds({ startMs, endMs }: JobRecord, ticks: Ticks): Ticks {
+function applyBounds({ startMs, endMs }: CronJob, ticks: Ticks): Ticks {
   if (startMs === undefined && endMs === undefined) return ticks
   return new BoundedTicks(ticks, startMs ?? 0, endMs ?? Number.POSITIVE_INFINITY)
 }
@@ -100,7 +100,7 @@ export function excludePeriods(ticks: Ticks, periods: readonly PausePeriod[]): T
  * and earlier than the next tick.
  */
 export function computeStartMs(
-  { name, jitterMs = 0 }: JobRecord,
+  { name, jitterMs = 0 }: CronJob,
   ticks: Ticks,
   tickMs: number,
 ): number {
@@ -119,7 +119,7 @@ export function listUpcomingTicks(ticks: Ticks, afterMs: number, count: number):
   return found
 }
 
-function createUnboundedTicks({ name, schedule, timeZone, dst, runAtMs }: JobRecord): Ticks {
+function createUnboundedTicks({ name, schedule, timeZone, dst, runAtMs }: CronJob): Ticks {
   if (runAtMs !== undefined) return new SingleTick(runAtMs)
   if (schedule === undefined) return NEVER
   return parsePlainSchedule(schedule, {

@@ -7,6 +7,7 @@
  */
 
 import { compare, type Op, op } from '../../../client/index.js'
+import { openRunCodec } from '../store/codecs.js'
 import { DEFAULTS, type JobRecord } from '../store/job.js'
 import { noteNode } from '../store/placement.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
@@ -40,7 +41,7 @@ export function createChainedRunOps(
         attempt: 1,
         losses: 0,
       }
-      const put = op.put(keys.openRun(open, open.run), JSON.stringify(open))
+      const put = op.put(keys.openRun(open, open.run), openRunCodec.encode(open))
       // The index may still contain a job that has been removed.
       ops.push(op.txn({ compare: [compare(key).exists()], success: [put] }))
     }

@@ -19,6 +19,7 @@ import { randomId, sleep } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../../core/errors.js'
 import type { Session } from '../../core/session/session.js'
+import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
@@ -110,9 +111,9 @@ function createStepOps(
   const { open } = step
   if (open === undefined) return ops
   const key = keys.openRun(id, open.run)
-  if (step.kind !== 'start') return [...ops, op.put(key, JSON.stringify(open))]
+  if (step.kind !== 'start') return [...ops, op.put(key, openRunCodec.encode(open))]
   // The run of a removed job of this name has only a marker, so it is not among `step.ends`.
-  if (open.overlap === 'terminateOther')
+  if (open.overlap === 'terminate-other')
     for (const [run, marker] of view.markers)
       if (run !== open.run && marker.createRevision < view.job.createRevision)
         ops.push(op.delete(marker.key))
@@ -121,7 +122,7 @@ function createStepOps(
   const running: OpenRunRecord = Object.assign({}, open, { node, startedMs })
   return [
     ...ops,
-    op.put(key, JSON.stringify(running)),
+    op.put(key, openRunCodec.encode(running)),
     op.put(keys.marker(id, open.run), JSON.stringify(marker), { lease: session.id }),
   ]
 }

@@ -207,7 +207,7 @@ describe('a job with removeWhenDone', () => {
   test.each([1, 2, 'all'] as const)('on %s nodes leaves no key after its runs', async (nodes) => {
     const a = await sim.startNode('a', { work: 0, next: 0 })
     await sim.startNode('b', { work: 1_000 })
-    await sim.put(a, { name: 'next', after: { job: 'work' }, overlap: 'bufferAll' })
+    await sim.put(a, { name: 'next', after: { job: 'work' }, overlap: 'buffer-all' })
     await sim.put(a, { ...JOB, nodes })
     await sim.run(3_000)
     expect(sim.ticks('work')).toHaveLength(nodes === 1 ? 1 : 2)
@@ -219,7 +219,7 @@ describe('a job with removeWhenDone', () => {
     const a = sim.createNode('a')
     a.cron.handle('work', () => Promise.reject(new Error('no paper')))
     await sim.settle(a.cron.start())
-    await sim.put(a, { ...JOB, retry: { attemptsMax: 2 } })
+    await sim.put(a, { ...JOB, attemptsMax: 2 })
     await sim.run(9_000)
     expect(await sim.settle(a.cron.history('work'))).toMatchObject([{ attempt: 2 }])
     await sim.run(5_000)

@@ -118,7 +118,7 @@ test('a client whose clock is ahead delays neither triggered runs nor ticks', as
   await sim.run(3_000)
   expect(sim.calls.some(({ job }) => job === 'work')).toBe(true)
   expect(sim.ticks('beat').length).toBeGreaterThanOrEqual(2)
-  await sim.settle(admin.cron.pause(''))
+  await sim.settle(admin.cron.pause())
   await sim.settle(admin.cron.resume())
   const from = sim.calls.length
   await sim.run(3_000)

@@ -53,9 +53,9 @@ test('a node with room takes over the runs that wait for a full one', async () =
 
 test.each<[Partial<CronJob>, number[]]>([
   [{}, [0, 5, 6]],
-  [{ overlap: 'bufferAll' }, [0, 1, 2, 3, 4, 5, 6]],
+  [{ overlap: 'buffer-all' }, [0, 1, 2, 3, 4, 5, 6]],
   [{ catchUp: 'all' }, [0, 1, 2, 3, 4, 5, 6]],
-  [{ overlap: 'cancelOther' }, [4, 5, 6]],
+  [{ overlap: 'cancel-other' }, [4, 5, 6]],
 ])('with %j, a waiting tick counts as an active run', async (options, ticks) => {
   const a = await sim.startNode('a', { long: 5_000, beat: 0 }, { concurrency: 1 })
   await sim.run(1_500 - (sim.wallMs % 1_000))
@@ -79,7 +79,7 @@ test('a waiting job that is postponed runs only at its new time', async () => {
 
 test('a run can replace the one that fills the node', async () => {
   const a = await sim.startNode('a', { work: 60_000 }, { concurrency: 1 })
-  await sim.put(a, { name: 'work', schedule: '* * * * * *', overlap: 'terminateOther' })
+  await sim.put(a, { name: 'work', schedule: '* * * * * *', overlap: 'terminate-other' })
   await sim.run(3_000)
   expect(sim.calls).toHaveLength(3)
 })
@@ -87,7 +87,7 @@ test('a run can replace the one that fills the node', async () => {
 test('a handler that is abandoned frees its place', async () => {
   const a = sim.createNode('a', { work: 0 }, { concurrency: 1 })
   await sim.settle(a.cron.handle('hang', () => new Promise(() => {})).start())
-  await sim.put(a, { name: 'hang', runInMs: 0, timeoutMs: 100 })
+  await sim.put(a, { name: 'hang', runInMs: 0, handlerTimeoutMs: 100 })
   await putJobs(a, 1)
   await sim.run(4_000)
   expect(sim.calls).toHaveLength(0)

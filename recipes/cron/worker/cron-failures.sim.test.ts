@@ -98,7 +98,7 @@ describe('if the node that runs a job every second', () => {
     const { owner } = await startNodes(700)
     await sim.until('a run', () => sim.calls.at(-1)!.endMs === undefined)
     const last = sim.calls.at(-1)!
-    await sim.settle(owner.cron.stop())
+    await sim.settle(owner.cron.close())
     expect(last.endMs! - last.startMs).toBe(700)
     await sim.run(10_000)
     expect(gap()).toBe(1)
@@ -124,7 +124,7 @@ describe('if the wall clocks', () => {
     await sim.run(10_000)
     expect(gap()).toBe(1)
     expect(owner.reported.map(({ name }) => name)).toEqual(
-      expect.arrayContaining(['clock-stepped', 'clockStepped']),
+      expect.arrayContaining(['clock-stepped']),
     )
   })
 

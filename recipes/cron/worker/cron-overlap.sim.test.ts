@@ -48,30 +48,30 @@ describe('a tick that is due during a run', () => {
     expect((counters as Record<string, { skipped: number }>)['']!.skipped).toBe(skipped.length)
   })
 
-  test('waits with `bufferOne` unless another tick is waiting, and runs when the run has ended', async () => {
-    const calls = await runSlowJob({ overlap: 'bufferOne' })
+  test('waits with `buffer-one` unless another tick is waiting, and runs when the run has ended', async () => {
+    const calls = await runSlowJob({ overlap: 'buffer-one' })
     expect(countConcurrent(calls)).toBe(1)
     for (const [i, { startMs }] of calls.slice(1).entries())
       expect(startMs - calls[i]!.endMs!).toBeLessThan(50)
   })
 
-  test('waits behind earlier ones with `bufferAll`', async () => {
-    await runSlowJob({ overlap: 'bufferAll', runsMax: 4 })
+  test('waits behind earlier ones with `buffer-all`', async () => {
+    await runSlowJob({ overlap: 'buffer-all', runsMax: 4 })
     const [first] = sim.ticks('slow')
     expect(sim.ticks('slow').map((tick) => tick - first!)).toEqual([0, 1, 2, 3])
     expect(countConcurrent(sim.calls)).toBe(1)
   })
 
-  test('aborts the active run with `cancelOther`, and then runs', async () => {
-    const calls = await runSlowJob({ overlap: 'cancelOther' })
+  test('aborts the active run with `cancel-other`, and then runs', async () => {
+    const calls = await runSlowJob({ overlap: 'cancel-other' })
     expect(countConcurrent(calls)).toBe(1)
     expect(calls.length).toBeGreaterThanOrEqual(9)
     expect(calls[0]!.endMs! - calls[0]!.startMs).toBeLessThan(1_200)
     expect(await outcomes()).toContain('cancelled')
   })
 
-  test('immediately takes the claim away from the active run with `terminateOther`', async () => {
-    const calls = await runSlowJob({ overlap: 'terminateOther' })
+  test('immediately takes the claim away from the active run with `terminate-other`', async () => {
+    const calls = await runSlowJob({ overlap: 'terminate-other' })
     expect(calls.length).toBeGreaterThanOrEqual(9)
     expect(calls[0]!.context.held).toBe(false)
     const { client } = node.worker

@@ -118,7 +118,7 @@ export class CronReporter {
 
   /** Reports by how much this node's clock differs from most others; 0 once they agree again. */
   reportClockSkew(node: string, byMs: number): void {
-    for (const name of ['clock-skew', 'clockSkew'] as const) this.events.emit(name, { node, byMs })
+    this.events.emit('clock-skew', { node, byMs })
     const by = `${(Math.abs(byMs) / 1_000).toFixed(1)} s ${byMs > 0 ? 'ahead of' : 'behind'}`
     const text =
       byMs === 0

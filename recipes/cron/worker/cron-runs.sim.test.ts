@@ -84,7 +84,7 @@ describe('a run', () => {
 
   test('that exceeds its time limit is aborted, and abandoned if it ignores the signal', async () => {
     const a = await startNodeWith('a', () => new Promise(() => {}))
-    await sim.put(a, { ...UNSCHEDULED, timeoutMs: 1_000 })
+    await sim.put(a, { ...UNSCHEDULED, handlerTimeoutMs: 1_000 })
     await sim.settle(a.cron.trigger('work'))
     await sim.run(2_000)
     expect(sim.calls[0]!.context.signal.aborted).toBe(true)
@@ -100,7 +100,7 @@ describe('a run', () => {
     }
     const a = await startNodeWith('a', fails)
     const b = await startNodeWith('b', fails)
-    await sim.put(a, { ...UNSCHEDULED, retry: { attemptsMax: 3, backoffMinMs: 4_000 } })
+    await sim.put(a, { ...UNSCHEDULED, attemptsMax: 3, backoffMinMs: 4_000 })
     await sim.settle(a.cron.trigger('work'))
     await sim.run(1_000)
     const first = sim.calls[0]!
@@ -159,24 +159,11 @@ describe('a run', () => {
 })
 
 describe('a job', () => {
-  test('is listed with the current names of its retry options and those of the first release', async () => {
-    const a = await startNodeWith('a', () => {})
-    await sim.put(a, { ...UNSCHEDULED, retry: { attempts: 3, minMs: 4_000 } })
-    const { job } = (await sim.settle(a.cron.jobs()))[0]!
-    expect(job.retry).toEqual({
-      ...{ attemptsMax: 3, backoffMinMs: 4_000 },
-      ...{ attempts: 3, minMs: 4_000 },
-    })
-    const retry = { attemptsMax: 3, backoffMinMs: 4_000 }
-    expect(await sim.put(a, { ...UNSCHEDULED, retry })).toBe(false)
-    expect(await sim.put(a, job)).toBe(false)
-  })
-
   test('does not run while it is paused, and does not catch up afterwards', async () => {
     const a = await startNodeWith('a', () => {})
     await sim.put(a, { name: 'work', schedule: EVERY_SECOND, catchUp: 'all' })
     await sim.run(3_000)
-    await sim.settle(a.cron.pause('maintenance', { by: 'ann', job: 'work' }))
+    await sim.settle(a.cron.pause({ note: 'maintenance', by: 'ann', job: 'work' }))
     const before = sim.calls.length
     await sim.run(10_000)
     expect(sim.calls).toHaveLength(before)
@@ -185,16 +172,15 @@ describe('a job', () => {
     await sim.settle(a.cron.trigger('work'))
     await sim.run(500)
     expect(sim.calls).toHaveLength(before + 1)
-    await sim.settle(a.cron.resume('', { job: 'work' }))
+    await sim.settle(a.cron.resume({ job: 'work' }))
     await sim.run(3_000)
     expect(sim.calls.length - before - 1).toBeLessThanOrEqual(4)
-    expect(await sim.settle(a.cron.pause('x', { job: 'none' }))).toBe(false)
   })
 
   test('is paused when its group is paused', async () => {
     const a = await startNodeWith('a', () => {})
     await sim.put(a, { name: 'work', schedule: EVERY_SECOND })
-    await sim.settle(a.cron.pause('all of it'))
+    await sim.settle(a.cron.pause({ note: 'all of it' }))
     const before = sim.calls.length
     await sim.run(5_000)
     expect(sim.calls).toHaveLength(before)
@@ -285,7 +271,7 @@ describe('a job', () => {
     expect(new Set(nodesOf('all'))).toEqual(new Set(['a,b,c']))
     expect(new Set(nodesOf('web'))).toEqual(new Set(['a']))
     // The other nodes continue without it.
-    await sim.settle(c.cron.stop())
+    await sim.settle(c.cron.close())
     const from = sim.calls.length
     await sim.run(5_000)
     const after = sim.calls.slice(from)
@@ -468,9 +454,9 @@ describe('invalid calls are rejected', () => {
     ['an unknown time zone', { name: 'a', schedule: '* * * * *', timeZone: 'Mars/Base' }],
     ['both a schedule and runAtMs', { name: 'a', schedule: '* * * * *', runAtMs: 1 }],
     ['zero nodes', { name: 'a', nodes: 0 }],
-    ['zero attempts', { name: 'a', retry: { attempts: 0 } }],
+    ['zero attempts', { name: 'a', attemptsMax: 0 }],
     ['an unknown policy', { name: 'a', overlap: 'maybe' }],
-    ['a time limit of zero', { name: 'a', timeoutMs: 0 }],
+    ['a time limit of zero', { name: 'a', handlerTimeoutMs: 0 }],
     ['an end before the start', { name: 'a', startMs: 2, endMs: 1 }],
     ['a job that runs after itself', { name: 'a', after: { job: 'a' } }],
   ]
@@ -484,8 +470,8 @@ describe('invalid calls are rejected', () => {
     expect(() => cron.handle('work', () => {})).toThrow(/already/)
     expect((await sim.failure(cron.trigger('none'))).code).toBe('not-found')
     expect((await sim.failure(cron.next('none'))).code).toBe('not-found')
-    await sim.settle(cron.stop())
-    await sim.settle(cron.stop())
+    await sim.settle(cron.close())
+    await sim.settle(cron.close())
     expect((await sim.failure(cron.start())).code).toBe('closed')
   })
 })
@@ -496,7 +482,7 @@ test('a pending start() fails when the node is closed', async () => {
   const starting = a.cron.start()
   await sim.run(1_000)
   const failing = sim.failure(starting)
-  await sim.settle(a.cron.stop())
+  await sim.settle(a.cron.close())
   expect((await failing).code).toBe('closed')
 })
 

@@ -53,7 +53,7 @@ class FaultInjector {
   }
 
   async stopNodes(): Promise<void> {
-    for (const { cron } of this.#nodes) await this.#sim.settle(cron.stop())
+    for (const { cron } of this.#nodes) await this.#sim.settle(cron.close())
   }
 
   #startNode(): CronNode {

@@ -81,7 +81,7 @@ function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
     if (view.markers.has(run)) continue
     if (open.value.isCancelled) return createEndStep(view, open, 'cancelled')
     if (phase !== 'running') continue
-    if (recover === 'markLost' || losses >= LOSSES_MAX) return createEndStep(view, open, 'lost')
+    if (recover === 'mark-lost' || losses >= LOSSES_MAX) return createEndStep(view, open, 'lost')
     if (mayStart(view, open)) {
       const retryFields = { attempt: attempt + 1, losses: losses + 1, dueMs: wallMs } as const
       const next = { ...rest, run, scheduledMs, phase: 'waiting', ...retryFields } as const
@@ -146,7 +146,7 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
     // First attempts are due at once, regardless of the clock of the client that requested them.
     if (attempt > 1 && dueMs > wallMs) return dueMs
     if (isFree || overlap === 'allow') return createStartStep(view, open.value, { replaces: open })
-    if (overlap === 'terminateOther')
+    if (overlap === 'terminate-other')
       return createStartStep(view, open.value, { replaces: open, ends: toTerminatedRuns(view) })
     const isRequired = attempt > 1 || waitsWhileRunning(cause)
     if (overlap === 'skip' && !isRequired) return createDropStep(view, open, 'overlap')
@@ -213,7 +213,7 @@ function findFirstRunStep(view: LaneView, wallMs: number): Step | undefined {
   if (!view.wantsFirstRun || view.openRuns.length + view.markers.size > 0 || isPaused(view))
     return undefined
   const { startMs = 0, endMs = FOREVER } = view.job.value
-  // A node before 0.5 that starts a requested run writes a counter without any counts.
+  // A stored counter whose counts are all 0 also shows that a requested run has started.
   const { ticks = 0, missed = 1, hasStarted } = view.state?.value ?? {}
   if (ticks > 0 || missed === 0 || hasStarted || wallMs < startMs || wallMs >= endMs)
     return undefined

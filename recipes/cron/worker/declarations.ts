@@ -17,6 +17,7 @@
 import { createHash } from 'node:crypto'
 import { compare, op } from '../../../client/index.js'
 import { isOutcomeUnknown, isTransient } from '../../core/errors.js'
+import { jobCodec, serializeDeclaration } from '../store/codecs.js'
 import type { CronJob, JobRecord } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
 import { createRemoveOps } from '../store/job-store.js'
@@ -114,7 +115,7 @@ export class Declarations {
    * @param job a result of `toPlainJob`.
    */
   add(job: CronJob, wantsFirstRun = false): Promise<void> {
-    const text = JSON.stringify(job, Object.keys(job).sort()) + JSON.stringify(listParts(job))
+    const text = serializeDeclaration(job)
     const digest = createHash('sha256').update(text).digest('base64url').slice(0, DIGEST_LENGTH)
     const earlier = this.#declarations.get(job.name)
     const stored = new Promise<void>((resolve, reject) => {
@@ -227,7 +228,9 @@ export class Declarations {
       await client
         .txn()
         .if(compare(key).modRevision('=', stored?.modRevision ?? 0))
-        .then(op.put(key, JSON.stringify({ ...createJobRecord(job, wallMs, stored), declaration })))
+        .then(
+          op.put(key, jobCodec.encode({ ...createJobRecord(job, wallMs, stored), declaration })),
+        )
         .commit()
       // Either way the job has changed, and the index may have that already.
       return RECHECK_MS
@@ -241,11 +244,6 @@ export class Declarations {
       own.isWriting = false
     }
   }
-}
-
-/** Returns the options that are objects, which a list of property names would filter. */
-function listParts({ data, retry, tags, after }: CronJob): unknown[] {
-  return [data, retry, tags, after]
 }
 
 function mayReplace(

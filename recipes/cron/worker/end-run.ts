@@ -12,7 +12,8 @@ import { computeBackoffMs, sleep } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 import { isUnrecoverable } from '../../queue/errors.js'
-import { DEFAULTS, type JobRecord } from '../store/job.js'
+import { openRunCodec } from '../store/codecs.js'
+import { DEFAULTS, getAttemptsMax, type JobRecord } from '../store/job.js'
 import { createPauseRecord } from '../store/pause-record.js'
 import { isSharedLane } from '../store/placement.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
@@ -29,9 +30,6 @@ export interface RunResult {
 }
 
 const COMMIT_BACKOFF = { minMs: 100, maxMs: 5_000 }
-/** Default delays between the attempts of a run. */
-const BACKOFF = { minMs: 1_000, maxMs: 60_000 }
-const FOREVER = Number.POSITIVE_INFINITY
 
 /** Records the end of a run. Never rejects. */
 export async function endRun(context: ClaimContext, run: Run, job: JobRecord): Promise<RunResult> {
@@ -61,8 +59,8 @@ export async function releaseRun(context: ClaimContext, run: Run): Promise<undef
 function createReturnOp(key: string, { fencingToken }: Run, waiting: OpenRunRecord): Op {
   return op.txn({
     compare: [compare(key).modRevision('>', fencingToken)],
-    success: [op.put(key, JSON.stringify({ ...waiting, isCancelled: true }))],
-    failure: [op.put(key, JSON.stringify(waiting))],
+    success: [op.put(key, openRunCodec.encode({ ...waiting, isCancelled: true }))],
+    failure: [op.put(key, openRunCodec.encode(waiting))],
   })
 }
 
@@ -135,10 +133,6 @@ function isRepeatedAfterClose(job: JobRecord): boolean {
   return job.recover === 'rerun' || getAttemptsMax(job) > 1
 }
 
-function getAttemptsMax({ retry }: JobRecord): number {
-  return retry === undefined ? 1 : (retry.attempts ?? FOREVER)
-}
-
 /** Returns the record of the next attempt, if there is one. */
 function createRetry(
   job: JobRecord,
@@ -146,16 +140,15 @@ function createRetry(
   { outcome, endedMs, error, failure }: RunRecord,
   draw: number,
 ): OpenRunRecord | undefined {
-  const { retry } = job
   // Closing a node is not a failure of the run, so the same attempt starts again.
   if (outcome === 'aborted' && isRepeatedAfterClose(job))
     return { ...toWaitingRun(open), dueMs: endedMs, scheduleSetMs: undefined }
   const failures = open.attempt - open.losses
-  if (retry === undefined || failures >= getAttemptsMax(job)) return undefined
+  if (failures >= getAttemptsMax(job)) return undefined
   if (outcome !== 'failure' && outcome !== 'timeout') return undefined
   if (isUnrecoverable(failure)) return undefined
-  const minMs = retry.minMs ?? BACKOFF.minMs
-  const bounds = { minMs, maxMs: retry.maxMs ?? Math.max(BACKOFF.maxMs, minMs) }
+  const minMs = job.backoffMinMs ?? DEFAULTS.backoffMinMs
+  const bounds = { minMs, maxMs: job.backoffMaxMs ?? Math.max(DEFAULTS.backoffMaxMs, minMs) }
   const delayMs = computeBackoffMs(bounds, failures - 1, 'half', { next: () => draw })
   const dueMs = endedMs + Math.round(delayMs)
   const next = { ...toWaitingRun(open), attempt: open.attempt + 1, dueMs }
@@ -167,7 +160,7 @@ function toWaitingRun({ node: _node, startedMs: _ms, ...open }: OpenRunRecord): 
   return {
     ...open,
     phase: 'waiting',
-    overlap: open.overlap === 'skip' ? 'bufferAll' : open.overlap,
+    overlap: open.overlap === 'skip' ? 'buffer-all' : open.overlap,
   }
 }
 

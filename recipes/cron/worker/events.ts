@@ -58,8 +58,6 @@ export interface CronEvents {
   readonly member: { readonly registered: boolean }
   /** The wall clock of this node stepped forward (positive) or back (negative). */
   readonly 'clock-stepped': { readonly byMs: number }
-  /** @deprecated Use `clock-stepped`. */
-  readonly clockStepped: CronEvents['clock-stepped']
   /**
    * The wall clock of this node is ahead of most other nodes (positive) or behind them (negative);
    * 0 once it agrees again. Check the time synchronization (NTP) on its machine.
@@ -70,8 +68,6 @@ export interface CronEvents {
    * more than ten minutes.
    */
   readonly 'clock-skew': { readonly node: string; readonly byMs: number }
-  /** @deprecated Use `clock-skew`. */
-  readonly clockSkew: CronEvents['clock-skew']
   /**
    * A failure after which the node continues: the cluster cannot be reached, a record cannot be
    * read, or no node has the handler for a job. Without a listener, the client logs a warning.

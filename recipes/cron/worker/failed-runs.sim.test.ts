@@ -25,13 +25,10 @@ async function runJob(handler: JobHandler, job: Partial<CronJob> = {}): Promise<
 describe('a handler', () => {
   test.each(ODD_THROWN_VALUES)('that throws %s fails, is retried and logged', async (_, create) => {
     const retry = { attemptsMax: 2, backoffMinMs: 10 }
-    const history = await runJob(
-      ({ attempt }) => {
-        if (attempt === 1) throw create()
-        return Promise.reject(create())
-      },
-      { retry },
-    )
+    const history = await runJob(({ attempt }) => {
+      if (attempt === 1) throw create()
+      return Promise.reject(create())
+    }, retry)
     const failed = { outcome: 'failure', attempt: 2, failure: { message: expect.any(String) } }
     expect(history).toMatchObject([failed, failed])
     expect(JSON.stringify(history[0]).length).toBeLessThan(8_000)
@@ -50,7 +47,7 @@ describe('a handler', () => {
   })
 
   test('that throws an UnrecoverableError is not retried', async () => {
-    const job = { runsMax: 1, retry: { attemptsMax: 3 } }
+    const job = { runsMax: 1, attemptsMax: 3 }
     const history = await runJob(() => Promise.reject(new UnrecoverableError('no account')), job)
     expect(history).toMatchObject([{ outcome: 'failure', attempt: 1 }])
     expect(sim.logged).toEqual([expect.not.stringContaining('retried')])
@@ -72,7 +69,7 @@ describe('a handler', () => {
   })
 
   test('that hangs leaves the reason of its timeout', async () => {
-    const [record] = await runJob(() => new Promise(() => {}), { timeoutMs: 100 })
+    const [record] = await runJob(() => new Promise(() => {}), { handlerTimeoutMs: 100 })
     expect(record).toMatchObject({ outcome: 'timeout', failure: { code: 'deadline-exceeded' } })
     expect(sim.logged.join('\n')).toMatch(/skipped its run.*timed out.*100 ms/s)
   })

@@ -59,7 +59,7 @@ async function listOwnJobs({ client, index, node }: ClaimContext): Promise<Index
 
 /**
  * Returns the latest time at which a job may have succeeded, if its history has no success.
- * Versions up to 0.5 delete the last success by age, so the job may have had one.
+ * A stored history may have lost its last success by age, so the job may have had one.
  *
  * @param failedMs when the oldest failed run of the history was due.
  */

@@ -4,8 +4,6 @@
  * Every member receives every write of the group, so a group has only a few more members than jobs.
  * Nodes are ordered by a hash of their names. A node stands by if enough nodes before it can do all
  * that it can: they have its handlers, tags and declarations. Jobs are assigned to members only.
- *
- * Nodes before 0.5 are always members. They do not see the others, and so compute the same assignment.
  */
 
 import { createHash } from 'node:crypto'

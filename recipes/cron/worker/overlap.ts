@@ -5,7 +5,7 @@
  * crashes, the run counts as active for at most the lease's TTL.
  */
 
-import { DEFAULTS, type JobRecord, type OverlapPolicy } from '../store/job.js'
+import { DEFAULTS, type JobRecord, type OverlapOption } from '../store/job.js'
 import type { LaneView } from './step.js'
 
 /**
@@ -25,8 +25,8 @@ const RUNNING_MAX = 100
 const WAITING_MAX = 100
 
 /** Returns the policy for the ticks of a job. By default, a job's only tick is never skipped. */
-export function getTickOverlap({ overlap, runAtMs }: JobRecord): OverlapPolicy {
-  return overlap ?? (runAtMs === undefined ? DEFAULTS.overlap : 'bufferAll')
+export function getTickOverlap({ overlap, runAtMs }: JobRecord): OverlapOption {
+  return overlap ?? (runAtMs === undefined ? DEFAULTS.overlap : 'buffer-all')
 }
 
 /**
@@ -39,8 +39,8 @@ export function chooseActionWhileFull({ job, openRuns }: LaneView): OverlapActio
   ).length
   if (waiting === 0) return 'buffer'
   const overlap = getTickOverlap(job.value)
-  if (overlap === 'cancelOther' || overlap === 'terminateOther') return 'replace'
-  if (overlap === 'allow' || overlap === 'bufferAll')
+  if (overlap === 'cancel-other' || overlap === 'terminate-other') return 'replace'
+  if (overlap === 'allow' || overlap === 'buffer-all')
     return waiting < WAITING_MAX ? 'buffer' : 'skip'
   return job.value.catchUp === 'all' ? 'later' : 'skip'
 }
@@ -52,13 +52,13 @@ export function chooseOverlapAction(view: LaneView, tickMs: number): OverlapActi
   switch (getTickOverlap(view.job.value)) {
     case 'allow':
       return view.markers.size < RUNNING_MAX ? 'start' : 'skip'
-    case 'bufferOne':
+    case 'buffer-one':
       return waiting === 0 ? 'buffer' : 'skip'
-    case 'bufferAll':
+    case 'buffer-all':
       return waiting < WAITING_MAX ? 'buffer' : 'skip'
-    case 'cancelOther':
+    case 'cancel-other':
       return 'replace'
-    case 'terminateOther':
+    case 'terminate-other':
       return 'terminate'
     default:
       // With `catchUp: 'all'`, ticks that were due before the active run started run after it, one

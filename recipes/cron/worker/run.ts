@@ -109,7 +109,7 @@ export class Run {
     const { keys, owner, cron } = this.#deps.context
     const marker = keys.marker(this.open, this.open.run)
     const callback = new Callback(this.session, marker, this.#work, {
-      ...{ owner, recipes: [cron], activity, timeoutMs: job.timeoutMs },
+      ...{ owner, recipes: [cron], activity, timeoutMs: job.handlerTimeoutMs },
       defer: (task) => this.#deps.calls.add(task),
       onStop: (cause, error) => this.#recordStop(cause, error),
     })

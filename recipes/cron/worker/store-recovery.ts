@@ -7,6 +7,7 @@
 
 import { compare, type Keyspace, op } from '../../../client/index.js'
 import { Slices } from '../../core/slices.js'
+import { jobCodec } from '../store/codecs.js'
 import type { JobRecord } from '../store/job.js'
 import type { CronKeys, LaneId } from '../store/keys.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
@@ -141,7 +142,7 @@ async function restoreJob(
       ...restored.map((one) => compare(one.key).modRevision('=', one.stored?.modRevision ?? 0)),
     )
     .then(
-      op.put(key, JSON.stringify(job)),
+      op.put(key, jobCodec.encode(job)),
       ...restored.map((one) => op.put(one.key, JSON.stringify(one.state))),
     )
     .commit()

@@ -11,7 +11,7 @@ beforeEach(async () => {
 })
 afterEach(() => sim.stop())
 
-test.each<Partial<CronJob>>([{ recover: 'rerun' }, { retry: { attemptsMax: 2 } }])(
+test.each<Partial<CronJob>>([{ recover: 'rerun' }, { attemptsMax: 2 }])(
   'a run of a job with %j survives 12 deploys as its first attempt',
   async (options) => {
     await sim.put(sim.createNode('admin'), { name: 'work', runInMs: 0, ...options })

@@ -64,7 +64,7 @@ describe('when the dispatcher', () => {
 /** Starts a dispatcher that takes no items, so that all offers are written. */
 async function startIdleDispatcher(): Promise<QueueUser> {
   const user = sim.createUser('dispatcher')
-  await sim.failure(user.queue.receive({ timeoutMs: 100 }))
+  await sim.failure(user.queue.receive({ waitMs: 100 }))
   return user
 }
 

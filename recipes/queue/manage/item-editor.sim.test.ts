@@ -266,7 +266,7 @@ describe('a paused queue', () => {
     await sim.settle(queue.pause())
     await sim.enqueue(user, 'x', 'y')
     const late = sim.createUser('late')
-    const { message } = await sim.failure(late.queue.receive({ timeoutMs: 5_000 }))
+    const { message } = await sim.failure(late.queue.receive({ waitMs: 5_000 }))
     expect([early, message]).toEqual([[], expect.stringContaining('the queue is paused')])
     expect(await sim.settle(queue.isPaused())).toBe(true)
     expect(await sim.settle(queue.inspect())).toMatchObject({ paused: true, inflight: [] })

@@ -131,7 +131,7 @@ describe('a result', () => {
   })
 
   test('ends its wait at the time limit and when the queue closes, and leaves the item', async () => {
-    expect((await sim.failure(queue.run('x', { id: 'x', timeoutMs: 500 }))).message).toMatch(
+    expect((await sim.failure(queue.run('x', { id: 'x', waitMs: 500 }))).message).toMatch(
       /item x .*has not ended/,
     )
     const waiting = queue.result('x')

@@ -59,7 +59,7 @@ export class Producer {
    */
   enqueue(
     items: readonly NewItem[],
-    { signal, timeoutMs, waitMs }: WaitLimitOptions,
+    { signal, timeoutMs, waitMs }: WaitOptions & WaitLimitOptions,
     waitsForRoom: boolean,
   ): Promise<Enqueued[]> {
     const { client, keys } = this.#target

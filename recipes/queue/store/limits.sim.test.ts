@@ -127,7 +127,10 @@ test.each([
     for (let i = 0; i < 8; i++) {
       const { client } = from === 'one process' ? producer.worker : sim.worker(`visitor${i}`)
       const visitor = new Queue(client, 'q')
-      const receiving = visitor.receive({ timeoutMs: 100 }).then(
+      // Under a rate limit, a `waitMs` of 100 would last longer.
+      const visit = new AbortController()
+      visitor.client.clock.after(100, () => visit.abort())
+      const receiving = visitor.receive({ signal: visit.signal }).then(
         () => starts.push(sim.now),
         () => {},
       )

@@ -209,7 +209,7 @@ describe('a consumer', () => {
     await sim.settle(consumer.close({ drainMs: 2_000 }))
     expect(sim.now - beganMs).toBeGreaterThanOrEqual(2_000)
     expect(signals[0]!.aborted).toBe(true)
-    const item = await sim.receive(b, { timeoutMs: 1_000 })
+    const item = await sim.receive(b, { waitMs: 1_000 })
     expect(item.attempt).toBe(1)
   })
 
@@ -238,7 +238,7 @@ test('closing a queue returns its claimed items', async () => {
   const item: QueueItem<string> = await sim.receive(a)
   await sim.settle(a.queue.close())
   expect(item.signal.aborted).toBe(true)
-  expect((await sim.receive(b, { timeoutMs: 3_000 })).id).toBe(item.id)
+  expect((await sim.receive(b, { waitMs: 3_000 })).id).toBe(item.id)
 })
 
 test('the only consumer keeps the order while the key of its lost session still exists', async () => {

@@ -95,7 +95,7 @@ export const restoredKeys: Scenario = async (context) => {
   const node = new PersistentNode(context.client(), key, 'here')
   await node.start()
   const result = await runClosedLoop(context, 1, async () => {
-    const watcher = client.watch(key, { filters: ['noDelete'] })
+    const watcher = client.watch(key, { filters: ['no-delete'] })
     await watcher.created
     await client.kv.delete(key)
     for await (const _put of watcher) break
@@ -140,6 +140,6 @@ export const jobs: Scenario = async (context) => {
   await Promise.all(nodes.map((node) => node.start()))
   await new Promise((resolve) => setTimeout(resolve, context.seconds * 1000))
   tally.seconds = (performance.now() - startedMs) / 1000
-  await Promise.all(nodes.map((node) => node.stop()))
+  await Promise.all(nodes.map((node) => node.close()))
   return createScenarioResult(tally)
 }

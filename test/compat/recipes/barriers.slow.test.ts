@@ -19,7 +19,7 @@ onServers((server) => {
     const [ours, theirs] = [new Barrier(a, 'barrier'), new Barrier(b, 'barrier')]
     expect(await ours.hold()).toBe(true)
     expect(await theirs.hold()).toBe(false)
-    await expect(theirs.wait({ timeoutMs: 50 })).rejects.toMatchObject({
+    await expect(theirs.wait({ waitMs: 50 })).rejects.toMatchObject({
       code: 'deadline-exceeded',
     })
     const waiting = theirs.wait()

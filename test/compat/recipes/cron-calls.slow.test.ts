@@ -20,7 +20,9 @@ const HOUR_MS = 3_600_000
 const TICK_MS = Date.UTC(2030, 0, 1)
 const JOB: CronJob = {
   ...{ name: 'j', schedule: '0 0 * * *', catchUp: 'all', data: 'old' },
-  retry: { attemptsMax: 2, backoffMinMs: HOUR_MS, backoffMaxMs: HOUR_MS },
+  attemptsMax: 2,
+  backoffMinMs: HOUR_MS,
+  backoffMaxMs: HOUR_MS,
 }
 
 const CALLS: Record<JobCall, (cron: Cron) => Promise<unknown>> = {
@@ -150,7 +152,7 @@ onBothServers((server) => {
 
   test.each([
     ['retry', JOB],
-    ['pause or history', { ...JOB, retry: { attemptsMax: 1 }, pauseOnFailure: true }],
+    ['pause or history', { ...JOB, attemptsMax: 1, pauseOnFailure: true }],
   ])('the run of a removed job leaves no %s to a new job of its name', async (_, job) => {
     const { cron, handler, read, finish } = await prepare('running', job)
     await cron.remove('j')
@@ -177,7 +179,7 @@ onBothServers((server) => {
   })
 
   test('pauseOnFailure keeps the note of a pause that began during the run', async () => {
-    const job = { ...JOB, retry: { attemptsMax: 1 }, pauseOnFailure: true }
+    const job = { ...JOB, attemptsMax: 1, pauseOnFailure: true }
     const { cron, handler, read, probe, finish } = await prepare('running', job)
     await cron.pause({ job: 'j', note: 'migration', by: 'ann' })
     await probe()

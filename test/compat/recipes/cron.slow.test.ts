@@ -39,7 +39,7 @@ onServers((server) => {
     const [a, b] = nodes as [Cron, Cron]
     await Promise.all([a.start(), b.start()])
     await a.put({ name: 'beat', schedule: '* * * * * *' })
-    await a.put({ name: 'flaky', retry: { attempts: 3, minMs: 100 } })
+    await a.put({ name: 'flaky', attemptsMax: 3, backoffMinMs: 100 })
     await a.put({ name: 'after', after: { job: 'flaky' } })
     expect(await b.put({ name: 'after', after: { job: 'flaky' } })).toBe(false)
 
@@ -51,17 +51,17 @@ onServers((server) => {
 
     await called(() => of('beat').length >= 2)
     const runner = of('beat').at(-1)!.node
-    await (runner === 'a' ? a : b).stop()
+    await (runner === 'a' ? a : b).close()
     await called(() => of('beat').at(-1)!.node !== runner && of('beat').length >= 4)
     const beats = of('beat').map((call) => ({ ...call, startMs: 0, heldUntilMs: -1 }))
     expect(checkCron(beats, {})).toEqual([])
 
     const other = runner === 'a' ? b : a
-    await other.pause('enough', { by: 'test', job: 'beat' })
+    await other.pause({ note: 'enough', by: 'test', job: 'beat' })
     const [beat] = (await other.jobs()).filter(({ job }) => job.name === 'beat')
     expect(beat).toMatchObject({ paused: { note: 'enough' }, nodes: [other.node] })
     for (const name of ['beat', 'flaky', 'after']) expect(await other.remove(name)).toBe(true)
-    await other.stop()
+    await other.close()
     expect(await server.client().kv.count({ prefix: 'jobs/' })).toBe(0)
   }, 60_000)
 

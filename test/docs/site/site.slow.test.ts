@@ -107,7 +107,7 @@ describeWithTools(GENERATOR, 'the site', () => {
   test.each(Object.entries(ENTRY_POINTS))('describes each export of %s', (entryPoint, file) => {
     const missing = exportsOf('.', file).filter(({ name, comment }) => {
       if (/^\/\*\*\s+(\* )?@internal/.test(comment)) return false
-      const words = firstWords(comment.replace('@deprecated', ''))
+      const words = firstWords(comment)
       return !readText(findApiPage(entryPoint, name)).includes(words)
     })
     expect(missing.map(({ name }) => name)).toEqual([])
@@ -140,7 +140,7 @@ describeWithTools(GENERATOR, 'the site', () => {
     expect(readText(findApiPage('conclave/recipes', 'Mutex'))).toContain('app.lock()')
   })
 
-  test('shows signatures, defaults and deprecations, but no internal members', () => {
+  test('shows signatures and defaults, but no internal members', () => {
     const read = (entryPoint: string, name: string) => readText(findApiPage(entryPoint, name))
     expect(read('conclave', 'connect')).toMatch(/connect\(options\?: \w+\): Client/)
     expect(read('conclave/server', 'ServerOptions')).toMatch(
@@ -148,7 +148,6 @@ describeWithTools(GENERATOR, 'the site', () => {
     )
     const options = read('conclave/recipes', 'EjectionOptions')
     expect(options).toMatch(/Default: [\d,]+/)
-    expect(options).toMatch(/Deprecated\s*Use backoffMinMs/)
     const session = read('conclave/recipes', 'Session')
     expect(session).toContain('orphan')
     expect(session).not.toContain('getLocalLock')

@@ -5,7 +5,7 @@ import { API, type Project, SymbolFlags, type Type } from 'typescript/unstable/s
 
 const PROJECT = resolve('scripts/tsconfig.package.json')
 
-/** A property that is neither internal nor deprecated. */
+/** A property that is not internal. */
 export interface Property {
   readonly name: string
   /** The first paragraph of its comment, on one line. */
@@ -37,9 +37,7 @@ export class DocComments {
     return alternatives
       .flatMap((one) => checker.getPropertiesOfType(one))
       .filter((one, at, all) => all.findIndex((other) => other.name === one.name) === at)
-      .filter(
-        (one) => !one.getJsDocTags(checker).some((tag) => /^(internal|deprecated)$/.test(tag.name)),
-      )
+      .filter((one) => !one.getJsDocTags(checker).some((tag) => tag.name === 'internal'))
       .sort((a, b) => isInherited(a) - isInherited(b))
       .map((one) => ({
         name: one.name,

@@ -69,7 +69,7 @@ async function useRecipes(kit: typeof recipes, base: light.Client, name: string)
   await cron.start()
   await cron.put({ name: 'job', schedule: '@yearly' })
   await Promise.all([cron.trigger('job'), ran])
-  await cron.stop()
+  await cron.close()
 }
 
 const wholeClient = whole.connect({ endpoints, transport })

@@ -28,7 +28,7 @@ const cron = new Cron(client, 'fleet', { node, ttlSeconds: Number(ttl) })
 for (const [job, ms] of Object.entries(FLEET_JOBS)) cron.handle(job, (run) => work(run, ms))
 process.on('message', (message: ToWorker) => {
   if (message.kind === 'step') wallAheadMs = message.aheadMs
-  else void cron.stop().finally(() => process.exit(0))
+  else void cron.close().finally(() => process.exit(0))
 })
 process.on('disconnect', () => process.exit(0))
 await cron.start()

@@ -99,7 +99,7 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
       const barrier = new recipes.DoubleBarrier(client, name, 1)
       await barrier.enter()
       await barrier.leave()
-      await new recipes.DoubleBarrier(client, name, 2).enter({ timeoutMs: 1 }).catch(nothing)
+      await new recipes.DoubleBarrier(client, name, 2).enter({ waitMs: 1 }).catch(nothing)
     },
   },
   Latch: {

@@ -5,6 +5,7 @@ import { cleanups } from '../../support/cleanups.js'
 import { OUR_COMMAND, ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { buildRelease, describeReleased } from '../released-build.js'
 import { storedKeys } from '../stored-keys.js'
+import { listJobs } from './listed-jobs.js'
 
 /** Has the characters that keys escape. */
 const NAME = ['a/b,c@%', 7]
@@ -31,7 +32,7 @@ describeReleased('the Coordinator of 0.2', () => {
     await oldCron.trigger('report')
     await waitFor('the run', async () => (await oldCron.history('report')).length === 1)
     await oldCron.pause({ job: 'report', note: 'audit' })
-    const [[info], history] = [await oldCron.jobs(), await oldCron.history('report')]
+    const [[info], history] = [await listJobs(oldCron), await oldCron.history('report')]
     const mails = old.queue<string>(NAME, { attemptsMax: 1 })
     for (const id of ['dead', 'ready']) await mails.enqueue(id, { id })
     await mails.enqueue('delayed', { id: 'delayed', delayMs: 3_600_000 })

@@ -6,6 +6,7 @@ import { Cron, type CronJob, type CronOptions } from '../../../recipes/index.js'
 import { type Cluster, startCluster } from '../../../server/index.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { buildRelease, describeReleased, type ReleasedBuild } from '../released-build.js'
+import { listJobs } from './listed-jobs.js'
 
 jest.setTimeout(60_000)
 
@@ -48,18 +49,20 @@ describeReleased('cron of the released version', () => {
     waitFor(`${count} runs of ${job}`, async () => (await cron.history(job)).length >= count)
 
   test('jobs, pauses and history open whole, and the same puts change nothing', async () => {
+    const retry = { attemptsMax: 2, backoffMinMs: 1 }
     const jobs: CronJob[] = [
       { name: 'daily', schedule: ' 0  6 1 1 * ', timeZone: 'Europe/Berlin', data: { a: [1] } },
       { name: 'abbreviated', schedule: '0 9 15 7 *', timeZone: 'BST', handler: 'daily' },
       { name: 'quartz', schedule: '0 15 10 ? 2 6L', nodes: 2, tags: { zone: 'a' } },
       { name: 'done', runInMs: 0, handler: 'daily' },
-      { name: 'failed', runInMs: 0, retry: { attemptsMax: 2, backoffMinMs: 1 } },
+      { name: 'failed', runInMs: 0, ...retry },
       { name: 'follower', after: { job: 'failed', on: 'failure' }, handler: 'daily' },
     ]
     const old = open('old', 'stored')
     old.handle('daily', ({ log }) => log('sent')).handle('failed', () => Promise.reject('no paper'))
     await old.start()
-    for (const job of jobs.toReversed()) await old.put(job)
+    for (const { attemptsMax, backoffMinMs: _, ...job } of jobs.toReversed())
+      await old.put({ ...job, ...(attemptsMax && { retry }) })
     for (const name of ['done', 'follower']) await waitForRuns(old, name, 1)
     await old.close()
     await old.pause({ job: 'daily', note: 'audit', by: 'ops' })
@@ -68,7 +71,7 @@ describeReleased('cron of the released version', () => {
     await old.trigger('daily')
 
     const current = open('new', 'stored')
-    expect(await current.jobs()).toEqual(await old.jobs())
+    expect(await current.jobs()).toEqual(await listJobs(old))
     for (const job of jobs) {
       expect(await current.history(job.name)).toEqual(await old.history(job.name))
       expect(await current.next(job.name, 3)).toEqual(await old.next(job.name, 3))

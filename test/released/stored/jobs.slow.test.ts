@@ -11,6 +11,7 @@ import {
   startService,
   type Version,
 } from '../versions.js'
+import { listJobs } from './listed-jobs.js'
 
 const HOUR_MS = 3_600_000
 const LEAP_DAY = '0 3 29 2 *'
@@ -39,7 +40,7 @@ describeReleased('the jobs of a service', () => {
         return (await Promise.all(calls))[0]!
       }
       const read = async (cron: Cron) => ({
-        jobs: (await cron.jobs()).map(({ nodes: _, ...job }) => job),
+        jobs: (await listJobs(cron)).map(({ nodes: _, ...job }) => job),
         runs: await Promise.all(names.map((name) => cron.history(name))),
       })
       const cluster = await startMember(from, '--storage=memory')

@@ -63,7 +63,7 @@ export class LongLivedClient {
   }
 
   stop(): Promise<void> {
-    return this.#cron.stop({ drainMs: 0 })
+    return this.#cron.close({ drainMs: 0 })
   }
 
   #run({

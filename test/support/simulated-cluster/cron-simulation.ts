@@ -36,9 +36,7 @@ const EVENT_NAMES: readonly (keyof CronEvents)[] = [
   'recovered',
   'member',
   'clock-stepped',
-  'clockStepped',
   'clock-skew',
-  'clockSkew',
   'reconnected',
   'error',
 ]

@@ -11,7 +11,7 @@
  * killed during bursts, and replaced by new ones with other keys.
  */
 
-import { randomId } from '../../../client/index.js'
+import { randomId } from '../../../client/internal.js'
 import { CompareTarget } from '../../../client/wire/generated/rpc.js'
 import type { PerformOptions } from '../checkers/recorder.js'
 import type { Call } from '../model/call.js'

@@ -131,7 +131,7 @@ function rangeOf({ key, rangeEnd }: WatchCreateRequest): Range | Uint8Array {
 function optionsOf(request: WatchCreateRequest, signal: AbortSignal): WatchOptions {
   const { startRevision, prevKv, progressNotify, fragment } = request
   const filters = request.filters.map((filter) =>
-    filter === FilterType.NOPUT ? ('noPut' as const) : ('noDelete' as const),
+    filter === FilterType.NOPUT ? ('no-put' as const) : ('no-delete' as const),
   )
   return { startRevision, prevKv, progressNotify, fragment, filters, signal }
 }

@@ -51,8 +51,8 @@ class CronNodes implements Workload {
     try {
       if (action === 'schedule') await cron.put(this.#createRepeatedJob(`beat-${n}`), this.#options)
       else if (action === 'time') await cron.put(this.#createSingleJob(`once-${n}`), this.#options)
-      else if (action === 'pause') await cron.pause('', { job: `beat-${n}`, ...this.#options })
-      else if (action === 'resume') await cron.resume('', { job: `beat-${n}`, ...this.#options })
+      else if (action === 'pause') await cron.pause({ job: `beat-${n}`, ...this.#options })
+      else if (action === 'resume') await cron.resume({ job: `beat-${n}`, ...this.#options })
       else this.#leave()
     } catch (error) {
       if (!(error instanceof ConclaveError)) throw error
@@ -107,7 +107,7 @@ class CronNodes implements Workload {
     })
     const { stopping } = this.#worker
     while (this.#cron === first && !stopping.aborted) await this.#worker.sleep(1_000)
-    await cron.stop({ drainMs: 0 })
+    await cron.close({ drainMs: 0 })
     await starting
   }
 

@@ -6,7 +6,7 @@ import { LIMITER_BURST } from '../checkers/application-rules.js'
 import type { SeededRandom } from '../random.js'
 import { HoldRecorder } from './hold-recorder.js'
 import { SessionProvider } from './session-provider.js'
-import type { Worker, Workload, WorkloadRow } from './worker.js'
+import { toWaitLimit, type Worker, type Workload, type WorkloadRow } from './worker.js'
 
 const CALLERS_MAX = 20
 const WAIT_MS_MAX = 5_000
@@ -62,7 +62,7 @@ class Crowds implements Workload {
     })
     const permits = this.#random.between(1, 3)
     const options = { ...this.#options, ...(isAlone && { signal: undefined }), permits }
-    if (this.#random.chance(0.1)) await limiter.acquire(options)
+    if (this.#random.chance(0.1)) await limiter.acquire(toWaitLimit(options))
     else if (!(await limiter.tryAcquire(options))) return
     const granted = material.applications.permits
     granted.set(name, (granted.get(name) ?? 0) + permits)
@@ -77,7 +77,10 @@ class Crowds implements Workload {
         ? new Mutex(session, name)
         : new Semaphore(session, name, { limit: PERMITS })
     const asked = this.#worker.recorder.nextMoment()
-    const held = await lock[this.#random.pick(['acquire', 'tryAcquire'] as const)](this.#options)
+    const waits = this.#random.pick([true, false])
+    const held = await (waits
+      ? lock.acquire(toWaitLimit(this.#options))
+      : lock.tryAcquire(this.#options))
     if (held === undefined) return
     const request = { recipe, name, leaseId: session.id, asked }
     const holding = new HoldRecorder(this.#worker, request, held)

@@ -72,7 +72,7 @@ class Deploys implements Workload {
 
   async #startCron(cron: Cron): Promise<void> {
     const { client, timeoutMs, stopping } = this.#worker
-    const job = { name: JOB, schedule: '* * * * * *', timeoutMs: 2_000 }
+    const job = { name: JOB, schedule: '* * * * * *', handlerTimeoutMs: 2_000 }
     const put = cron.put(
       { ...job, data: { putMs: client.clock.wall() } },
       { timeoutMs, signal: stopping },

@@ -57,13 +57,13 @@ class DoubleBarriers implements Workload {
     }
     material.visits.push(visit)
     try {
-      const round = await barrier.enter({ signal, timeoutMs: this.#upTo(ENTER_MS_MAX) })
+      const round = await barrier.enter({ signal, waitMs: this.#upTo(ENTER_MS_MAX) })
       visit.entered = { moment: recorder.nextMoment(), round }
       this.#worker.log(`${name} entered, round ${round}`)
       await this.#worker.sleep(this.#upTo(STAY_MS_MAX))
       // Simulate a crashed participant, whose lease expires.
       if (this.#random.chance(0.1)) return session.orphan()
-      await barrier.leave({ timeoutMs: this.#upTo(LEAVE_MS_MAX) })
+      await barrier.leave({ waitMs: this.#upTo(LEAVE_MS_MAX) })
       visit.left = recorder.nextMoment()
       this.#worker.log(`${name} left, round ${round}`)
     } catch (error) {

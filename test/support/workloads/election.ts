@@ -66,7 +66,7 @@ class Elections implements Workload {
     const { recorder, stopping: signal } = this.#worker
     const election = new Election(session, name)
     const asked = recorder.nextMoment()
-    const options = { signal, timeoutMs: this.#random.between(100, WAIT_MS_MAX) }
+    const options = { signal, waitMs: this.#random.between(100, WAIT_MS_MAX) }
     const leadership = await election.campaign(this.#worker.createUniqueName(), options)
     const request = { recipe: 'election' as const, name, leaseId: session.id, asked }
     const holding = new HoldRecorder(this.#worker, request, leadership)

@@ -3,7 +3,7 @@
  * or left to expire. Other processes read, renew and use them, even after they have ended.
  */
 
-import { randomId } from '../../../client/index.js'
+import { randomId } from '../../../client/internal.js'
 import { put } from '../model/requests.js'
 import type { SeededRandom } from '../random.js'
 import { LeaseRecorder } from './lease-recorder.js'

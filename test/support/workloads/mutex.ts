@@ -13,7 +13,7 @@ import { deleteQueueKey } from './delete-queue-key.js'
 import { writeFenced } from './fenced-register.js'
 import { HoldRecorder } from './hold-recorder.js'
 import { SessionProvider } from './session-provider.js'
-import type { Worker, Workload, WorkloadRow } from './worker.js'
+import { toWaitLimit, type Worker, type Workload, type WorkloadRow } from './worker.js'
 
 /** Maximum number of concurrent holders and waiters per process. */
 const CONTENDERS_MAX = 2
@@ -65,7 +65,7 @@ class Mutexes implements Workload {
     const options = timeoutMs % 2 === 0 ? { timeoutMs } : { signal, timeoutMs }
     const lock = this.#random.chance(0.2)
       ? await mutex.tryAcquire(options)
-      : await mutex.acquire(options)
+      : await mutex.acquire(toWaitLimit(options))
     if (lock === undefined) return
     const request = { recipe: 'mutex' as const, name, leaseId: session.id, asked }
     const holding = new HoldRecorder(this.#worker, request, lock)

@@ -9,22 +9,23 @@ import {
   Semaphore,
   type WaitOptions,
 } from '../../../recipes/index.js'
-import type { WorkloadRow } from './worker.js'
+import { toWaitLimit, type WorkloadRow } from './worker.js'
 
 const WAIT_MS = 5_000
 
 type Use = (client: Keyspace, name: string, options: WaitOptions) => Promise<unknown>
 
 const USES: readonly Use[] = [
-  (client, name, options) => new Mutex(client, name).using(() => {}, options),
-  (client, name, options) => new Semaphore(client, name, { limit: 2 }).using(() => {}, options),
+  (client, name, options) => new Mutex(client, name).using(() => {}, toWaitLimit(options)),
+  (client, name, options) =>
+    new Semaphore(client, name, { limit: 2 }).using(() => {}, toWaitLimit(options)),
   (client, name, options) =>
     new RateLimiter(client, name, { limit: 5, intervalMs: 1_000 }).tryAcquire(options),
   async (client, name, options) => {
     const queue = new Queue<string>(client, name)
     try {
       await queue.enqueue('welcome', options)
-      await (await queue.receive(options)).ack()
+      await (await queue.receive(toWaitLimit(options))).ack()
     } finally {
       await queue.close({ drainMs: 0 })
     }

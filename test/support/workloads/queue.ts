@@ -16,7 +16,7 @@ import {
 } from '../../../recipes/index.js'
 import type { DeliveryRecord, EnqueueRecord } from '../checkers/queue-record.js'
 import type { SeededRandom } from '../random.js'
-import type { Worker, Workload, WorkloadRow } from './worker.js'
+import { toWaitLimit, type Worker, type Workload, type WorkloadRow } from './worker.js'
 
 /** Maximum number of attempts per item, the same for all consumers. */
 export const QUEUE_ATTEMPTS_MAX = 3
@@ -136,7 +136,7 @@ class Queues implements Workload {
   async #claim(name: string): Promise<void> {
     try {
       const max = this.#random.between(1, ITEMS_MAX)
-      const items = await this.#queue(name).claim({ ...this.#options, max })
+      const items = await this.#queue(name).claim({ ...toWaitLimit(this.#options), max })
       await Promise.all(items.map((item) => this.#work(name, item)))
     } catch (error) {
       if (!isExpected(error)) throw error

@@ -3,7 +3,8 @@
  * of a session is revoked and granted again with the same id while old writes are in flight.
  */
 
-import { type Client, randomId } from '../../../client/index.js'
+import type { Client } from '../../../client/index.js'
+import { randomId } from '../../../client/internal.js'
 import type { PutRequest } from '../../../client/wire/generated/rpc.js'
 import { put } from '../model/requests.js'
 import type { SeededRandom } from '../random.js'

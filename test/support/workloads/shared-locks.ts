@@ -12,7 +12,7 @@ import { deleteQueueKey } from './delete-queue-key.js'
 import { writeFenced } from './fenced-register.js'
 import { HoldRecorder } from './hold-recorder.js'
 import { SessionProvider } from './session-provider.js'
-import type { Worker, Workload, WorkloadRow } from './worker.js'
+import { toWaitLimit, type Worker, type Workload, type WorkloadRow } from './worker.js'
 
 /** Maximum number of concurrent holders and waiters per process. */
 const CONTENDERS_MAX = 4
@@ -113,8 +113,10 @@ class RWLocks extends SharedLocks {
     const lock = new RWLock(session, name)
     const tries = this.random.chance(0.2)
     if (this.random.chance(0.6))
-      return tries ? lock.read.tryAcquire(options) : lock.read.acquire(options)
-    const writer = tries ? await lock.write.tryAcquire(options) : await lock.write.acquire(options)
+      return tries ? lock.read.tryAcquire(options) : lock.read.acquire(toWaitLimit(options))
+    const writer = tries
+      ? await lock.write.tryAcquire(options)
+      : await lock.write.acquire(toWaitLimit(options))
     if (writer !== undefined) this.#writers.set(writer, writer)
     return writer
   }
@@ -152,10 +154,12 @@ class Semaphores extends SharedLocks {
     const semaphore = new Semaphore(session, name)
     const stored = await semaphore.limit(options)
     if (stored === undefined || random.chance(0.3))
-      return new Semaphore(session, name, { limit }).acquire(options)
+      return new Semaphore(session, name, { limit }).acquire(toWaitLimit(options))
     if (random.chance(0.1)) await semaphore.setLimit(limit, { signal: options.signal })
     const request = { ...options, permits: random.between(1, stored) }
-    return random.chance(0.3) ? semaphore.tryAcquire(request) : semaphore.acquire(request)
+    return random.chance(0.3)
+      ? semaphore.tryAcquire(request)
+      : semaphore.acquire(toWaitLimit(request))
   }
 
   protected async hold(_name: string, handle: Handle): Promise<Handle> {

@@ -25,7 +25,7 @@ import {
 } from '../checkers/swap-record.js'
 import type { SeededRandom } from '../random.js'
 import { SessionProvider } from './session-provider.js'
-import type { Worker, Workload, WorkloadRow } from './worker.js'
+import { toWaitLimit, type Worker, type Workload, type WorkloadRow } from './worker.js'
 
 const ACCOUNTS_MAX = 5
 const AMOUNT_MAX = 9
@@ -115,7 +115,7 @@ class Swaps implements Workload {
     const quarantineMs = this.#random.chance(0.3) ? 1_000 : 0
     const ids = new WorkerIds(session, 'swap/ids', { max: IDS_MAX, quarantineMs })
     try {
-      const id = await ids.acquire(this.#options)
+      const id = await ids.acquire(toWaitLimit(this.#options))
       const { key, fencingToken } = id
       const { process, material } = this.#worker
       material.swaps.workerIds.push({ process, key, leaseId: id.leaseId, fencingToken })

@@ -177,3 +177,11 @@ export class Worker implements RecordedClient {
     group.add(held)
   }
 }
+
+/** Returns the options for a call that waits for other processes, with the same time limit. */
+export function toWaitLimit<T extends { readonly timeoutMs?: number | undefined }>({
+  timeoutMs,
+  ...rest
+}: T) {
+  return { ...rest, waitMs: timeoutMs }
+}

@@ -1,0 +1,88 @@
+/**
+ * The stored forms of jobs and open runs, which all releases share. No other file knows them.
+ *
+ * A record has `timeoutMs` for `handlerTimeoutMs`, an object `retry` for the retry options, and the
+ * values of `overlap` and `recover` in camel case. Fields keep their order in both directions,
+ * because records are compared as text.
+ */
+
+import { json } from '../../../client/index.js'
+import { hideStoredPasswords } from '../../core/failure-record.js'
+import { type CronJob, DEFAULTS, type JobRecord } from './job.js'
+import type { OpenRunRecord } from './records.js'
+
+type Fields = Record<string, unknown>
+
+/** The values of `overlap` and `recover` that are stored in another spelling. */
+const STORED_VALUES = new Map<unknown, string>([
+  ['buffer-one', 'bufferOne'],
+  ['buffer-all', 'bufferAll'],
+  ['cancel-other', 'cancelOther'],
+  ['terminate-other', 'terminateOther'],
+  ['mark-lost', 'markLost'],
+])
+const OPTION_VALUES = new Map<unknown, unknown>([...STORED_VALUES].map(([a, b]) => [b, a]))
+const RETRY_OPTIONS = new Set(['attemptsMax', 'backoffMinMs', 'backoffMaxMs'])
+
+const fieldsCodec = json<Fields>()
+
+/** Converts between the record of a job and its stored text. */
+export const jobCodec = {
+  encode: (job: JobRecord): string => JSON.stringify(toStoredJob(job)),
+  decode(value: Uint8Array): JobRecord {
+    const job: Fields = {}
+    for (const [name, field] of Object.entries(fieldsCodec.decode(value))) {
+      if (name === 'retry') Object.assign(job, toRetryOptions(field as Fields))
+      else if (name === 'timeoutMs') job['handlerTimeoutMs'] = field
+      else job[name] = isSpelled(name) ? (OPTION_VALUES.get(field) ?? field) : field
+    }
+    return job as unknown as JobRecord
+  },
+}
+
+/** Converts between a waiting or active run and its stored text. */
+export const openRunCodec = {
+  encode: (run: OpenRunRecord): string =>
+    JSON.stringify({ ...run, overlap: STORED_VALUES.get(run.overlap) ?? run.overlap }),
+  decode(value: Uint8Array): OpenRunRecord {
+    const run = hideStoredPasswords(fieldsCodec.decode(value))
+    run['overlap'] = OPTION_VALUES.get(run['overlap']) ?? run['overlap']
+    return run as unknown as OpenRunRecord
+  },
+}
+
+/** Returns the text whose digest identifies a declared job in the records of its group. */
+export function serializeDeclaration(job: CronJob): string {
+  const stored = toStoredJob(job)
+  const retry = stored['retry'] && Object.fromEntries(Object.entries(job).filter(isRetryOption))
+  // The list of names also filters the fields of options that are objects, so those follow whole.
+  const objects = [job.data, retry, job.tags, job.after]
+  return JSON.stringify(stored, Object.keys(stored).sort()) + JSON.stringify(objects)
+}
+
+function toStoredJob(job: CronJob): Fields {
+  const retry = { attempts: job.attemptsMax, minMs: job.backoffMinMs, maxMs: job.backoffMaxMs }
+  const stored: Fields = {}
+  for (const [name, field] of Object.entries(job)) {
+    if (field === undefined) continue
+    if (RETRY_OPTIONS.has(name)) stored['retry'] = retry
+    else if (name === 'handlerTimeoutMs') stored['timeoutMs'] = field
+    else stored[name] = isSpelled(name) ? (STORED_VALUES.get(field) ?? field) : field
+  }
+  return stored
+}
+
+function toRetryOptions({ attempts, minMs, maxMs }: Fields): Fields {
+  const options = { attemptsMax: attempts, backoffMinMs: minMs, backoffMaxMs: maxMs }
+  const given = Object.entries(options).filter(([, value]) => value !== undefined)
+  // An empty `retry` repeats a run without a limit, as a backoff without `attemptsMax` does.
+  return given.length > 0 ? Object.fromEntries(given) : { backoffMinMs: DEFAULTS.backoffMinMs }
+}
+
+function isRetryOption([name]: [string, unknown]): boolean {
+  return RETRY_OPTIONS.has(name)
+}
+
+function isSpelled(name: string): boolean {
+  return name === 'overlap' || name === 'recover'
+}

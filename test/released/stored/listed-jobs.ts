@@ -1,0 +1,23 @@
+/** Makes the results of `Cron.jobs` comparable between releases. */
+
+import type { Cron, JobInfo } from '../../../recipes/index.js'
+
+/** The fields of a stored job, which earlier releases list as they are. */
+interface StoredFields {
+  readonly sinceMs?: number
+  readonly times?: object
+  readonly declaration?: object
+  readonly timeoutMs?: number
+  readonly retry?: { readonly attempts: number; readonly minMs: number }
+}
+
+/** Returns the jobs of a group, each with only its options and under today's names. */
+export async function listJobs(cron: Cron): Promise<JobInfo[]> {
+  return (await cron.jobs()).map((info) => {
+    const listed: JobInfo['job'] & StoredFields = info.job
+    const { sinceMs: _ms, times: _times, declaration: _digests, timeoutMs, retry, ...rest } = listed
+    const limit = timeoutMs !== undefined && { handlerTimeoutMs: timeoutMs }
+    const retries = retry && { attemptsMax: retry.attempts, backoffMinMs: retry.minMs }
+    return { ...info, job: { ...rest, ...limit, ...retries } }
+  })
+}
