@@ -133,7 +133,7 @@ export class LockReader {
       shape === 'semaphore'
         ? await reader.read(new SemaphoreKeys(reader.client, path).range, {
             ...OLDEST,
-            limit: (limit?.latest ?? 1) + LISTED_CONTENDERS_MAX,
+            limit: (limit?.value ?? 1) + LISTED_CONTENDERS_MAX,
           })
         : found
     const contenders = markContenders(reader, { path, shape, limit }, kvs)

@@ -1,24 +1,11 @@
 /**
- * The stored limit of a semaphore.
+ * The stored limit of a semaphore, in the key `<name>/limit`.
  *
- *     <name>/limit          from `setLimit()`, or else the option of the first caller
- *     <name>/limit-option   the option of a later caller; ignored if it is the older key
- *
- * A limit from `setLimit()` has no lease and no second key, and applies to all callers. Otherwise,
- * each caller applies its own option, and one without the option applies the last one stored.
- * Another option never replaces `<name>/limit`, since versions up to 0.3 fail if it is not theirs.
- *
- * An option expires after about an hour without use, unless a caller without one has relied on it.
+ * Without a lease, it is from `setLimit()` and applies to all callers. With a lease, it is the option
+ * that a caller passed last, applies only to callers without one, and expires after an idle hour.
  */
 
-import {
-  compare,
-  type Keyspace,
-  type KeyValue,
-  type Op,
-  op,
-  type Range,
-} from '../../client/index.js'
+import { compare, type Keyspace, type KeyValue, op, type Range } from '../../client/index.js'
 import { LeasePool } from '../../client/internal.js'
 import { warnOfOptions } from '../core/checks/differing-options.js'
 import { ClientMap } from '../core/client-map.js'
@@ -33,7 +20,7 @@ import { decodeLimit } from './semaphore-value.js'
 const KEEP_MS = 3_600_000
 /** How long after a client has first seen a lease it moves limits to a new one, in milliseconds. */
 const REFRESH_AFTER_MS = 600_000
-/** Minimum time between two writes of a client's option while versions disagree, in milliseconds. */
+/** Minimum time between two writes of a client's option while options differ, in milliseconds. */
 const OPTION_INTERVAL_MS = 10_000
 /** Upper bound on the times that a client remembers in each map. */
 const TIMES_MAX = 1_000
@@ -45,58 +32,52 @@ const writtenOptions = new ClientMap<number>(TIMES_MAX)
 /** Concurrent callers share the first one's write. */
 const writes = new CallMerger(([write]: readonly (() => Promise<void>)[]) => write!())
 
-/** The two keys at one revision. */
+/** The limit at one revision. */
 export interface StoredLimit {
   /** The key `<name>/limit`. */
   readonly kv: KeyValue
-  /** Its value, which versions up to 0.3 apply. */
-  readonly first: number
-  /** The limit of callers without the option. */
-  readonly latest: number
-  /** Revision at which `latest` was written. */
-  readonly latestRevision: number
+  readonly value: number
+  /** Revision at which the value was written. */
+  readonly revision: number
   /** Whether it replaces the options. */
   readonly isFixed: boolean
 }
 
 /** Returns the limit that applies to a caller with this option. Undefined if there is none. */
 export function chooseLimit(stored: StoredLimit | undefined, option: number | undefined) {
-  return stored?.isFixed ? stored.first : (option ?? stored?.latest)
+  return stored?.isFixed ? stored.value : (option ?? stored?.value)
 }
 
 /** Reads and writes the limit of one semaphore. Values are in decimal digits. */
 export class SemaphoreLimit {
   readonly key: string
-  /** Contains both keys. */
+  /** What {@link decode} needs. */
   readonly range: Range
-  readonly #optionKey: string
   readonly #client: Keyspace
   readonly #name: string
 
   constructor(client: Keyspace, name: string) {
     this.key = `${name}/limit`
-    this.#optionKey = `${this.key}-option`
-    this.range = { from: this.key, to: `${this.#optionKey}\0` }
+    this.range = { from: this.key, to: `${this.key}-option\0` }
     this.#client = client
     this.#name = name
   }
 
-  /** Decodes the keys in {@link range}. @throws {ConclaveError} `invalid-value`. */
+  /**
+   * Decodes the keys in {@link range}. Versions 0.4 to 0.6 stored later options in `<name>/limit-option`.
+   *
+   * @throws {ConclaveError} `invalid-value`.
+   */
   decode([kv, option]: readonly KeyValue[]): StoredLimit | undefined {
     if (kv?.keyString !== this.key) return undefined
     const newest = option !== undefined && option.modRevision >= kv.modRevision ? option : kv
-    return {
-      kv,
-      first: decodeLimit(kv)!,
-      latest: decodeLimit(newest)!,
-      latestRevision: newest.modRevision,
-      isFixed: kv.lease === 0n && newest === kv,
-    }
+    const isFixed = kv.lease === 0n && newest === kv
+    return { kv, value: decodeLimit(newest)!, revision: newest.modRevision, isFixed }
   }
 
   /** Stores an option if there is no limit. Idempotent. */
   async store(option: number, waiting: WaitContext): Promise<void> {
-    const create = () => this.#put(0, true, { [this.key]: option })
+    const create = () => this.#put(0, option)
     await retryWhileWaiting(waiting, () =>
       waiting.race(writes.add(this.#client, `store ${this.key}`, create), 0),
     )
@@ -104,7 +85,7 @@ export class SemaphoreLimit {
 
   /** Makes an option the latest one, unless the limit has changed or the user may not write it. */
   async storeLatest({ kv }: StoredLimit, option: number, waiting: WaitContext): Promise<void> {
-    const put = () => this.#put(kv.modRevision, kv.lease !== 0n, { [this.#optionKey]: option })
+    const put = () => this.#put(kv.modRevision, option)
     try {
       await retryWhileWaiting(waiting, () => waiting.race(put(), 0))
     } catch (error) {
@@ -113,22 +94,16 @@ export class SemaphoreLimit {
   }
 
   /** Records that a caller with this option has used the semaphore. Writes in the background. */
-  recordUse({ kv, first, latest, isFixed }: StoredLimit, option: number | undefined): void {
-    const hasLease = kv.lease !== 0n
-    const write = (expires: boolean, values: Record<string, number>) => {
-      const put = () => this.#put(kv.modRevision, expires, values)
-      return writes.add(this.#client, `keep ${this.key}`, put)
-    }
-    // The user may lack the permission. A later caller tries again.
-    const ignore = () => {}
-    if (option === undefined) {
-      if (hasLease) write(false, { [this.key]: first, [this.#optionKey]: latest }).catch(ignore)
-    } else if (isFixed) {
-      if (option !== first) this.#warnOfFixed(first, option)
-    } else if (option === first && hasLease && this.#mayRefresh(kv.lease))
-      write(true, { [this.key]: first }).catch(() => this.#allowRefresh())
-    else if (option !== latest && this.#mayWrite(option, OPTION_INTERVAL_MS))
-      write(hasLease, { [this.#optionKey]: option }).catch(ignore)
+  recordUse({ kv, value, isFixed }: StoredLimit, option = value): void {
+    const write = () =>
+      writes.add(this.#client, `keep ${this.key}`, () => this.#put(kv.modRevision, option))
+    if (isFixed) {
+      if (option !== value) this.#warnOfFixed(value, option)
+    } else if (option !== value) {
+      // The user may lack the permission. A later caller tries again.
+      if (this.#mayWrite(option, OPTION_INTERVAL_MS)) write().catch(() => {})
+    } else if (kv.lease !== 0n && this.#mayRefresh(kv.lease))
+      write().catch(() => this.#allowRefresh())
   }
 
   #warnOfFixed(limit: number, option: number): void {
@@ -154,18 +129,17 @@ export class SemaphoreLimit {
     return true
   }
 
-  /** Puts values by key, if `<name>/limit` has this mod revision. */
-  async #put(modRevision: number, expires: boolean, values: Record<string, number>): Promise<void> {
+  /** Puts an option, if the key has this mod revision. */
+  async #put(modRevision: number, option: number): Promise<void> {
     const group = getLeaseGroup(this.#client, this.#name)
     const leases = LeasePool.keeping(this.#client, group, KEEP_MS)
     for (let isRetry = false; ; isRetry = true) {
-      const lease = expires ? await leases.get(this.key) : 0n
-      const puts: Op[] = Object.entries(values).map(([key, n]) => op.put(key, String(n), { lease }))
+      const lease = await leases.get(this.key)
       try {
         await this.#client
           .txn()
           .if(compare(this.key).modRevision('=', modRevision))
-          .then(...puts)
+          .then(op.put(this.key, String(option), { lease }))
           .commit()
         return
       } catch (error) {

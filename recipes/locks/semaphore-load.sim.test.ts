@@ -41,21 +41,16 @@ describe('the stored limit', () => {
   const use = (name: string, options = {}) =>
     sim.settle(new Semaphore(worker.client, name, options).using(() => {}))
 
-  test('expires when idle, unless it was set or a client relies on it', async () => {
+  test('expires when idle, unless it was set', async () => {
     for (const name of ['idle', 'busy', 'set', 'relied-on']) await use(name, { limit: 2 })
     await sim.settle(new Semaphore(worker.client, 'set').setLimit(3))
-    await use('relied-on')
     const created = (await sim.settle(worker.client.kv.get('busy/limit')))!.createRevision
     for (let i = 0; i < 3; i++) {
       await sim.run(30 * MINUTE_MS)
       await use('busy', { limit: 2 })
+      await use('relied-on')
     }
-    expect(await sim.keys()).toEqual([
-      'busy/limit',
-      'relied-on/limit',
-      'relied-on/limit-option',
-      'set/limit',
-    ])
+    expect(await sim.keys()).toEqual(['busy/limit', 'relied-on/limit', 'set/limit'])
     expect((await sim.settle(worker.client.kv.get('busy/limit')))!.createRevision).toBe(created)
   })
 

@@ -122,12 +122,9 @@ export class SemaphorePolicy implements GrantPolicy {
     if (needsMore) return { watched: [], reason: 'the limit has changed' }
     const taken = isComplete ? sumPermits(older) : Number.POSITIVE_INFINITY
     if (taken + this.permits <= limit) {
-      this.#exceeded = taken > (stored?.latest ?? limit) ? stored : undefined
+      this.#exceeded = taken > (stored?.value ?? limit) ? stored : undefined
       const claims = oldest!.kvs.slice(older.length)
       this.#claimsToPut = findClaimsToPut(claims, limit - taken)
-      // Older versions would take this claim for a waiting one, and watch only its key.
-      if (this.#claimsToPut.length === 0 && taken + this.permits > (stored?.first ?? limit))
-        this.#claimsToPut = claims.slice(0, 1)
       return undefined
     }
     const before = last!.kvs.find(({ createRevision }) => createRevision < token)!
@@ -148,12 +145,8 @@ export class SemaphorePolicy implements GrantPolicy {
 
   /** Whether a claim beyond this caller's limit is waiting, and is put again once it fits. */
   #willBePut(claim: KeyValue, stored: StoredLimit): boolean {
-    const [changedAt, assumed] =
-      this.#option === undefined
-        ? [stored.latestRevision, stored.latest]
-        : [stored.kv.modRevision, stored.first]
-    if (claim.version > 1 || claim.createRevision <= changedAt) return false
-    return chooseLimit(stored, decodeClaim(claim).limit ?? assumed) === this.#limit
+    if (claim.version > 1 || claim.createRevision <= stored.revision) return false
+    return chooseLimit(stored, decodeClaim(claim).limit) === this.#limit
   }
 
   /**
@@ -176,11 +169,11 @@ export class SemaphorePolicy implements GrantPolicy {
 
 /** Returns {@link Blockers.oldestUnpassed} for claims with this limit, given the oldest claims. */
 function findOldestUnpassed(claims: readonly KeyValue[], limit: number, stored: StoredLimit) {
-  if (stored.latest > limit) return undefined
+  if (stored.value > limit) return undefined
   let sum = 0
   for (const claim of claims) {
     sum += decodeClaim(claim).permits
-    if (sum > limit) return Math.max(claim.createRevision, stored.latestRevision)
+    if (sum > limit) return Math.max(claim.createRevision, stored.revision)
   }
   return undefined
 }

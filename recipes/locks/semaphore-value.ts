@@ -13,7 +13,7 @@ export const LIMIT_MAX = 10_000
 export interface PermitClaim {
   readonly owner: string
   readonly permits: number
-  /** The caller's option. Versions up to 0.3 do not write it. */
+  /** The caller's option, if it has one. */
   readonly limit?: number | undefined
   /** Whether the claim was granted. Written only to wake the next waiter. */
   readonly granted?: true | undefined

@@ -232,8 +232,6 @@ describe('the limit', () => {
         expect(await countFree(user)).toBe(limit)
         expect(await sim.settle(reader.semaphore.limit())).toBe(limit)
         if (isRead) expect(await countFree(reader)).toBe(limit)
-        // Older versions fail if this key changes.
-        expect((await sim.settle(user.worker.client.kv.get('s/limit')))?.json()).toBe(from)
       }
       await sim.settle(reader.semaphore.setLimit(3))
       expect(await countFree(await startProcess('last', { limit: to }))).toBe(3)
@@ -250,6 +248,15 @@ describe('the limit', () => {
     expect(all.map(({ state }) => state)).toEqual(['holding', 'holding', 'waiting'])
     await sim.settle(three.release())
     expect(await sim.isPending(acquired)).toBe(false)
+  })
+
+  test('is no fixed one if 0.6 has stored it in two keys without a lease', async () => {
+    const reader = await startProcess('reader', {})
+    const { kv } = reader.worker.client
+    await sim.settle(kv.put('s/limit', '2').then(() => kv.put('s/limit-option', '4')))
+    expect(await countFree(reader)).toBe(4)
+    expect(await countFree(await startProcess('user', { limit: 3 }))).toBe(3)
+    expect(await countFree(reader)).toBe(3)
   })
 
   test('can be omitted only if it has already been stored', async () => {

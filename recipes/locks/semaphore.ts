@@ -35,7 +35,7 @@ export interface SemaphoreOptions extends ReleaseOptions {
   /**
    * Total number of permits, from 1 to 10,000. If processes pass different numbers, as during a
    * deployment, each applies its own. A limit from `setLimit()` replaces it. Default: the number that
-   * another client has passed last, which then stays stored.
+   * another client has passed last, unless the semaphore has been idle for an hour since.
    */
   readonly limit?: number
   /** Name of the holder, shown to other contenders. Default: the session's owner. */

@@ -21,7 +21,7 @@ interface LockKey {
 /** All keys under a name, oldest first, and the limit. */
 interface LockKeys {
   readonly claims: readonly LockKey[]
-  /** The last value of `<name>/limit` or `<name>/limit-option`. */
+  /** The last value of `<name>/limit`. */
   readonly limit: number
   /** Whether it is from `setLimit()`, and so replaces the options in the claims. */
   readonly isFixed: boolean
@@ -72,9 +72,9 @@ export function replaySharedLocks(
     const { key, lease } = kv
     const value = Buffer.from(kv.value ?? []).toString()
     const known = claims.get(key)
-    if (key.startsWith(`${name}/limit`)) {
+    if (key === `${name}/limit`) {
       limit = Number(value)
-      isFixed = key === `${name}/limit` && type !== EventType.DELETE && lease === 0n
+      isFixed = type !== EventType.DELETE && lease === 0n
     } else if (type === EventType.DELETE) {
       const period = holdPeriods.get(known?.token ?? 0)
       if (period !== undefined) period.to = revision
