@@ -20,6 +20,20 @@ describeWithTools({ deno: deno.program }, 'with Deno', () => {
     expect(await runDiskProgram(argv, { env })).toEqual({ status: 0, output: 'ok\n' })
   })
 
+  test('a directory is locked until its holder releases it', () => {
+    const program = `
+      import { NodeDisk } from './dist/server/host/disk/node.js'
+      const lock = () => new NodeDisk(console).lock(${JSON.stringify(createDirectory())})
+      const release = await lock()
+      console.log(await lock().catch((error) => error.code))
+      await release()
+      await (await lock())()`
+    const options = { env: { ...process.env, DENO_NO_UPDATE_CHECK: '1' }, timeout: 60_000 }
+    expect(`${execFileSync(deno.program, ['eval', '--no-lock', program], options)}`).toBe(
+      'ELOCKED\n',
+    )
+  })
+
   test('Coordinator.fetch reaches a service', () => {
     const program = `
       import { createServer } from 'node:http'

@@ -23,22 +23,31 @@ let binding: Binding | undefined
 const [OFFSET, LENGTH] = process.platform === 'win32' ? [2 ** 30, 1] : [0, 0]
 
 /**
- * Tries to lock an open file. Closing the descriptor releases the lock.
+ * Tries to lock an open file. To release the lock, call the result and close the descriptor.
  *
- * @returns false if another descriptor has a lock, in this process or another.
+ * @returns undefined if another descriptor has a lock, in this process or another.
  * @throws {Error} if the file system does not support locks, or there is no native module for this
  *   platform.
  */
-export function tryLockFile(fd: number): boolean {
+export function tryLockFile(fd: number, path: string): (() => void) | undefined {
+  // The native module calls a function of libuv that Deno lacks, which would end the process.
+  if ('deno' in process.versions) return tryLockOnDeno(path)
   binding ??= loadBinding()
   try {
     binding.tryLock(fd, OFFSET, LENGTH, true)
-    return true
+    return () => {}
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    if (code === 'EAGAIN' || code === 'EBUSY') return false
+    if (code === 'EAGAIN' || code === 'EBUSY') return undefined
     throw error
   }
+}
+
+function tryLockOnDeno(path: string): (() => void) | undefined {
+  const file = Reflect.get(globalThis, 'Deno').openSync(path, { write: true })
+  if (file.tryLockSync(true)) return () => file.close()
+  file.close()
+  return undefined
 }
 
 /**
@@ -46,8 +55,6 @@ export function tryLockFile(fd: number): boolean {
  * though musl has every function that the one for glibc calls.
  */
 function loadBinding(): Binding {
-  // The module calls a function of libuv that Deno lacks, which would end the process.
-  if ('deno' in process.versions) throw new Error('fs-native-extensions does not work on Deno')
   const platform = `${process.platform}-${process.arch}`
   const path = `fs-native-extensions/prebuilds/${platform}/fs-native-extensions.node`
   // A CommonJS bundle has no import.meta.url.

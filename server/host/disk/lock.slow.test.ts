@@ -17,8 +17,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
 import { transform } from '@swc/core'
-import { LINUX, POSIX, testWithTools } from '../../../test/support/skip.js'
-import { LmdbDatabases } from '../database/lmdb.js'
+import { POSIX, testWithTools } from '../../../test/support/skip.js'
 import { NodeDisk } from './node.js'
 
 /**
@@ -27,12 +26,11 @@ import { NodeDisk } from './node.js'
  */
 const STARTER = `
 import { NodeDisk } from './node.js'
-import { takeTicket } from './lock-tickets.js'
-const [directory, version] = process.argv.slice(2)
+const [directory] = process.argv.slice(2)
 const warnings = []
 const log = { warn: (message) => warnings.push(message) }
 try {
-  const release = await (version === 'older' ? takeTicket(directory, false) : new NodeDisk(log).lock(directory))
+  const release = await new NodeDisk(log).lock(directory)
   console.log('held', ...warnings)
   process.stdin.on('end', async () => { await release(); process.exit(0) }).resume()
 } catch (error) {
@@ -89,7 +87,6 @@ async function newDirectory(): Promise<string> {
 interface StartOptions {
   /** Whether to use a separate pid namespace. */
   readonly inContainer?: boolean
-  readonly version?: 'older'
   /** Default: the program with installed packages. */
   readonly program?: string
 }
@@ -100,8 +97,8 @@ async function start(
   options: StartOptions = {},
 ): Promise<{ child: ChildProcess; output: string }> {
   const before = options.inContainer ? CONTAINER : []
-  const { program: file = program, version = '' } = options
-  const [first, ...rest] = [...before, process.execPath, file, directory, version]
+  const { program: file = program } = options
+  const [first, ...rest] = [...before, process.execPath, file, directory]
   const child = spawn(first!, rest, { stdio: ['pipe', 'pipe', 'inherit'] })
   children.push(child)
   const output = await new Promise<string>((resolve, reject) => {
@@ -136,7 +133,6 @@ describe('the lock of a directory', () => {
     await expect(refused).rejects.toThrow(`process ${child.pid} `)
     await kill(child)
     const release = await new NodeDisk().lock(directory)
-    expect(await readdir(directory)).toHaveLength(2)
     await release()
     expect(await readdir(directory)).toEqual(['LOCK'])
   })
@@ -161,66 +157,22 @@ describe('the lock of a directory', () => {
     expect((await start(directory, { inContainer: true })).output).toBe('held')
   })
 
-  testWithTools(LINUX, 'excludes older servers, and is excluded by them', async () => {
-    const directory = await newDirectory()
-    const old = await start(directory, { version: 'older' })
-    expect(old.output).toBe('held')
-    expect((await start(directory)).output).toContain(`ELOCKED: process ${old.child.pid} `)
-    await kill(old.child)
-    const { child } = await start(directory)
-    expect((await start(directory, { version: 'older' })).output).toContain(`process ${child.pid} `)
-  })
-
-  testWithTools(
-    LINUX,
-    'detects an older server in another container by its open database',
-    async () => {
-      const directory = await newDirectory()
-      await mkdir(join(directory, 'member'))
-      const databases = new LmdbDatabases()
-      const database = await databases.open(join(directory, 'member', 'db'), ['table'])
-      expect((await start(directory)).output).toContain('ELOCKED: a process in another container')
-      await database.close()
-      expect((await start(directory)).output).toBe('held')
-    },
-  )
-
   test('works without the native module, but logs a warning', async () => {
     const alone = join(root, 'alone')
     for (const part of ['package.json', 'client', 'server'])
       await cp(join(installed, part), join(alone, part), { recursive: true })
     const file = join(alone, 'server/host/disk/starter.js')
     const directory = await newDirectory()
-    const { child, output } = await start(directory, { program: file })
+    const { output } = await start(directory, { program: file })
     expect(output).toMatch(/^held no file lock is available/)
-    expect((await start(directory, { program: file })).output).toContain(`process ${child.pid} `)
-    // A server with the kernel lock respects a ticket only if `/proc` confirms it.
-    if (process.platform === 'linux')
-      expect((await start(directory)).output).toContain(`process ${child.pid} `)
   })
 
-  test('ignores the ticket in a copy of a directory that is in use', async () => {
+  test('does not hold a copy of a directory that is in use', async () => {
     const [directory, copy] = [await newDirectory(), await newDirectory()]
     await start(directory)
     await cp(directory, copy, { recursive: true })
     expect((await start(copy)).output).toBe('held')
   })
-
-  testWithTools(
-    LINUX,
-    'ignores the ticket of a dead process whose pid has been reused',
-    async () => {
-      const directory = await newDirectory()
-      const releaseFirst = await new NodeDisk().lock(directory)
-      const ticket = (await readdir(directory)).find((name) => name !== 'LOCK')
-      await releaseFirst()
-      const other = ticket!.replace(/[0-9]+$/, (ticks) => `${Number(ticks) - 1}`)
-      await writeFile(join(directory, other), 'held\n')
-      const release = await new NodeDisk().lock(directory)
-      expect((await readdir(directory)).sort()).toEqual(['LOCK', ticket])
-      await release()
-    },
-  )
 })
 
 describe('NodeDisk', () => {
