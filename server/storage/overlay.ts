@@ -1,7 +1,7 @@
 /** Uncommitted writes, and reads that merge them with the database. */
 
 import type { DatabaseReader, DatabaseWrite, KeyRange } from '../host/database/database.js'
-import { lowerBound, OrderedMap } from '../host/database/ordered-map.js'
+import { lowerBound, OrderedMap, readRange } from '../host/database/ordered-map.js'
 
 /** Estimated size of a write on disk, in addition to its key and value. */
 const WRITE_OVERHEAD_BYTES = 32
@@ -72,7 +72,7 @@ export class OverlayTable {
   /** Returns the entries of a range in order, as of this call. */
   entries(range: KeyRange): Iterable<readonly [string, Uint8Array | null]> {
     this.#sorted ??= toOrderedMap(this.#useMap())
-    return this.#sorted.entries(range)
+    return readRange(this.#sorted, range)
   }
 
   /** Returns all entries in order. */

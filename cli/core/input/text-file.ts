@@ -1,7 +1,8 @@
-/** Reads a configuration file in UTF-8 or UTF-16. */
+/** Reads a configuration file in UTF-8, or in UTF-16 with a byte order mark. */
 
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
 
 const FILE_BYTES_MAX = 1024 * 1024
 
@@ -13,13 +14,8 @@ const FILE_BYTES_MAX = 1024 * 1024
 export async function readTextFile(path: string): Promise<string> {
   const bytes = await buffer(createReadStream(path, { end: FILE_BYTES_MAX }))
   if (bytes.length > FILE_BYTES_MAX) throw new Error('the file is larger than 1 MiB')
-  let encoding = 'utf-8'
-  if (bytes[0] === 0xff || bytes[1] === 0) encoding = 'utf-16le'
-  if (bytes[0] === 0xfe || bytes[0] === 0) encoding = 'utf-16be'
-  const text = new TextDecoder(encoding).decode(bytes)
+  const text = legacyHookDecode(bytes)
   if (text.includes('\ufffd') || text.includes('\0'))
-    throw new Error('the file is not in UTF-8 or UTF-16: save it as UTF-8')
-  if (text.startsWith('```'))
-    throw new Error('the file is a Markdown code block: remove the lines with ```')
+    throw new Error('the file is not in UTF-8: save it as UTF-8')
   return text.replace(/\r\n?/g, '\n')
 }

@@ -10,8 +10,12 @@ import { readTextFile } from './text-file.js'
  * @throws {Error} if the file cannot be read, is larger than 1 MiB, or is not valid.
  */
 export async function readYamlFile(path: string): Promise<unknown> {
+  const text = await readTextFile(path)
+  // YAML would take the space as a part of a key, whose setting would then be ignored.
+  const spaced = text.split('\n').findIndex((line) => /^ *([\w<-]+: *)?\u00a0/.test(line))
+  if (spaced >= 0) throw new Error(`line ${spaced + 1} has a no-break space: use a plain space`)
   const lineCounter = new LineCounter()
-  const document = parseDocument(normalizeSpaces(await readTextFile(path)), {
+  const document = parseDocument(text, {
     schema: 'failsafe',
     customTags: ['null'],
     merge: true,
@@ -29,11 +33,4 @@ export async function readYamlFile(path: string): Promise<unknown> {
   const reason = error.code.toLowerCase().replaceAll('_', ' ')
   const { line, col } = lineCounter.linePos(error.pos[0]!)
   throw new Error(`invalid YAML at line ${line}, column ${col} (${reason})`)
-}
-
-function normalizeSpaces(text: string): string {
-  // Text copied from a web page has no-break spaces, which YAML takes as part of a key.
-  return text.replace(/^[ \u00a0]*([\w<-]+:[ \u00a0]*)?/gm, (start) =>
-    start.replaceAll('\u00a0', ' '),
-  )
 }

@@ -14,7 +14,6 @@ test.each<[string, (text: string) => string | Buffer]>([
   ['a BOM and CRLF', (text) => `\ufeff${text.replaceAll('\n', '\r\n')}`],
   ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
   ['tabs and comments', (text) => text.replaceAll('\n', '\t\n\t# note: x\n\t')],
-  ['no-break spaces', (text) => text.replaceAll(' ', '\u00a0')],
 ])('reads files with %s', async (_, save) => {
   const { directory } = await createProcSession({
     Procfile: save('web: serve é:1\nworker: work\n'),
@@ -33,6 +32,7 @@ test.each([
   ['check', { Procfile: 'a: x\nhttp://secret' }, "line 2 must be 'name: command'"],
   ['check', { Procfile: 'a: x\na: y' }, 'line 2 repeats the name a'],
   ['check', { Procfile: 'a: x ‘secret’' }, 'typographic quote'],
+  ['check', { Procfile: 'a: x\u00a0secret' }, 'line 1 has a no-break space'],
   ['check', { '.env': 'A=1\nsecret' }, ".env: line 2 must be 'NAME=value'"],
   ['check', { '.env': 'A="secret' }, 'line 1 lacks a closing "'],
   ['-f Other check', {}, 'Other does not exist'],

@@ -31,17 +31,16 @@ export function parseProcfile(text: string): ProcfileEntry[] {
       throw new Error(`${place} repeats the name ${name}: give each process its own name`)
     if (entries.length === ENTRIES_MAX)
       throw new Error(`more than ${ENTRIES_MAX} processes: split the file`)
-    entries.push({ name, command: normalizeCommand(command, place) })
+    checkCommand(command, place)
+    entries.push({ name, command })
   }
   if (entries.length === 0) throw new Error("no valid entry: add a line 'name: command'")
   return entries
 }
 
-/** Handles characters that web pages and word processors put into a command, outside quotes. */
-function normalizeCommand(command: string, place: string): string {
-  return command.replace(/\\.|'[^']*'|"(?:\\.|[^"\\])*"| #.*|[\u00a0‘“]/g, (match) => {
-    if (match === '‘' || match === '“')
-      throw new Error(`${place} has the typographic quote ${match}: use ' or "`)
-    return match === '\u00a0' ? ' ' : match
-  })
+/** Refuses characters that web pages and word processors put into a command, outside quotes. */
+function checkCommand(command: string, place: string): void {
+  const unquoted = command.replace(/\\.|'[^']*'|"(?:\\.|[^"\\])*"| #.*/g, '')
+  if (/[\u00a0‘“]/.test(unquoted))
+    throw new Error(`${place} has a no-break space or a typographic quote: use a space, ' or "`)
 }

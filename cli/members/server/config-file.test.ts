@@ -38,9 +38,8 @@ test.each<[string, string | Buffer]>([
   ['UTF-8', FILE],
   ['a byte order mark and CRLF', `\ufeff${FILE.replaceAll('\n', '\r\n')}`],
   ['CR', FILE.replaceAll('\n', '\r')],
-  ['no-break spaces', FILE.replaceAll('  ', '\u00a0\u00a0').replaceAll(': ', ':\u00a0')],
   ['UTF-16LE', Buffer.from(`\ufeff${FILE}`, 'utf16le')],
-  ['UTF-16BE', Buffer.from(FILE, 'utf16le').swap16()],
+  ['UTF-16BE', Buffer.from(`\ufeff${FILE}`, 'utf16le').swap16()],
 ])('reads a file with %s', async (_, contents) => {
   const command = await load(contents)
   expect(command).toMatchObject({ logOutputs: ['stdout'], warnings: [] })
@@ -96,7 +95,9 @@ test.each<[string, string | Buffer]>([
     "the key 'client-transport-security.ca-file' is not supported: correct or remove it",
     'client-transport-security: {ca-file: a}',
   ],
-  ['the file is not in UTF-8 or UTF-16: save it as UTF-8', Buffer.from(FILE, 'latin1')],
+  ['the file is not in UTF-8: save it as UTF-8', Buffer.from(FILE, 'latin1')],
+  ['the file is not in UTF-8: save it as UTF-8', Buffer.from(FILE, 'utf16le')],
+  ['line 2 has a no-break space: use a plain space', 'name: a\ndata-dir:\u00a0b'],
   ['invalid YAML at line 1, column 21 (unknown alias)', 'discovery-password: *secret'],
   ['the file is larger than 1 MiB', '#'.repeat(2 ** 20 + 1)],
 ])('fails with: %s', async (message, contents) => {

@@ -10,7 +10,7 @@ import type {
   KeyRange,
 } from './database.js'
 import { assertKey } from './key.js'
-import { OrderedMap } from './ordered-map.js'
+import { OrderedMap, readRange } from './ordered-map.js'
 
 type Tables = ReadonlyMap<string, OrderedMap<Uint8Array>>
 
@@ -136,7 +136,7 @@ class MemoryDatabase implements Database {
 
   entries(table: string, range?: KeyRange): Iterable<readonly [string, Uint8Array]> {
     this.#assertOpen()
-    return getTable(this.#stored.tables, table).entries(range)
+    return readRange(getTable(this.#stored.tables, table), range)
   }
 
   write(batch: readonly DatabaseWrite[]): Promise<void> {
@@ -191,7 +191,9 @@ class MemoryDatabase implements Database {
     const stored = this.#stored
     for (const { table, key, value } of batch) {
       const entries = getTable(stored.tables, table)
-      const before = value ? entries.set(key, copyFromSharedBuffer(value)) : entries.delete(key)
+      const before = entries.get(key)
+      if (value) entries.set(key, copyFromSharedBuffer(value))
+      else entries.delete(key)
       if (before) stored.usedBytes -= this.#recordOverheadBytes + key.length + before.length
       if (value) stored.usedBytes += this.#recordOverheadBytes + key.length + value.length
     }
@@ -216,7 +218,7 @@ class MemorySnapshot implements DatabaseSnapshot, DatabaseReader {
   }
 
   entries(table: string, range?: KeyRange): Iterable<readonly [string, Uint8Array]> {
-    return getTable(this.#getOpenTables(), table).entries(range)
+    return readRange(getTable(this.#getOpenTables(), table), range)
   }
 
   close(): void {

@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from '../../../test/support/fast-check.js'
 import type { KeyRange } from './database.js'
-import { OrderedMap } from './ordered-map.js'
+import { OrderedMap, readRange } from './ordered-map.js'
 
 function expected(twin: Map<string, number>, range: KeyRange): [string, number][] {
   const all = [...twin].filter(
@@ -39,44 +39,24 @@ describe('ordered map', () => {
         const views: { seen: Iterable<readonly [string, number]>; was: unknown }[] = []
         for (const [at, action] of steps.entries()) {
           if (action.kind === 'view') {
-            views.push({ seen: map.entries(action.range), was: expected(twin, action.range) })
+            views.push({ seen: readRange(map, action.range), was: expected(twin, action.range) })
             continue
           }
           const { start, step, count } = action.run
           for (let i = 0; i < count; i++) {
             const name = (Math.abs(start + i * step) % 2001).toString(36).padStart(3, '0')
-            const before = twin.get(name)
-            if (action.kind === 'set') {
-              if (map.set(name, at) !== before) throw new Error(`set ${name}`)
-              twin.set(name, at)
-            } else {
-              if (map.delete(name) !== before) throw new Error(`delete ${name}`)
-              twin.delete(name)
-            }
-            if (map.get(name) !== twin.get(name)) throw new Error(`get ${name}`)
+            for (const one of [map, twin])
+              if (action.kind === 'set') one.set(name, at)
+              else one.delete(name)
           }
         }
         expect(map.size).toBe(twin.size)
-        expect([...map.entries()]).toEqual(expected(twin, {}))
-        expect([...map.entries({ reverse: true })]).toEqual(expected(twin, { reverse: true }))
+        expect([...readRange(map)]).toEqual(expected(twin, {}))
+        expect([...readRange(map, { reverse: true })]).toEqual(expected(twin, { reverse: true }))
         // Earlier views have not changed.
         for (const view of views) expect([...view.seen]).toEqual(view.was)
       }),
       { numRuns: 150 },
     )
-  })
-
-  test('a clone is independent of its original', () => {
-    const original = new OrderedMap<number>()
-    for (let i = 0; i < 1000; i++) original.set(String(i).padStart(4, '0'), i)
-    const copy = original.clone()
-    copy.set('0500', -1)
-    original.delete('0501')
-    expect([original.get('0500'), original.get('0501'), original.size]).toEqual([
-      500,
-      undefined,
-      999,
-    ])
-    expect([copy.get('0500'), copy.get('0501'), copy.size]).toEqual([-1, 501, 1000])
   })
 })
