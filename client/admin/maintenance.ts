@@ -161,7 +161,7 @@ export class MaintenanceClient {
 
   /**
    * Returns the version of conclave that a member runs; {@link status} has that of etcd's API.
-   * Undefined for etcd, and before 0.3.0. Throws the same errors as {@link memberMetrics}.
+   * Undefined for etcd. Throws the same errors as {@link memberMetrics}.
    */
   async conclaveVersion(
     endpoint: string,

@@ -54,7 +54,7 @@ const QUIET_SEARCHES_MAX = 3
 const PROXY_REASON =
   "the client has no direct TCP connection to a member, as behind a proxy, a tunnel or NAT. Use the members' own URLs as endpoints, or 'disconnect' with a proxy that reaches two members."
 const UNSUPPORTED_REASON =
-  "the endpoint offers no lifelines, as grpc-proxy and etcd never do. Use the members' own URLs as endpoints, or remove the option. The members must be conclave 0.2 or later, without --enable-lifelines=false."
+  "the endpoint offers no lifelines, as grpc-proxy and etcd never do. Use the members' own URLs as endpoints, or remove the option. The members must run without --enable-lifelines=false."
 const NO_RESPONSE_REASON = 'no member has accepted a lifeline. Check the endpoints and the cluster.'
 
 /** What a client has learned about lifelines. It outlives the client's binders. */

@@ -115,13 +115,9 @@ export interface RecipeObserver {
   /** Adds a source, unless an open one has the same type and name. */
   track(source: StateSource): void
   countDropped(ticks: DroppedTicks): void
-  /** The observer of an older copy of the package lacks this method. */
-  countLoss?(loss: LostWork): void
-  /**
-   * Calls `send` in a span, with the context to store in its items. The observer of an older copy of
-   * the package lacks this method, and would throw for an unknown activity.
-   */
-  traceSend?<T>(subject: SendSubject<T>, send: (trace?: TraceFields) => Promise<T>): Promise<T>
+  countLoss(loss: LostWork): void
+  /** Calls `send` in a span, with the context to store in its items. */
+  traceSend<T>(subject: SendSubject<T>, send: (trace?: TraceFields) => Promise<T>): Promise<T>
 }
 
 const observers = shareWithCopies('recipeObservers', new Set<RecipeObserver>())
@@ -159,16 +155,15 @@ function combine(outer: RecipeObserver, inner: RecipeObserver): RecipeObserver {
         },
       }
     },
-    traceSend(subject, send) {
-      const sendInner = (first?: TraceFields) =>
-        inner.traceSend?.(subject, (second) => send(second ?? first)) ?? send(first)
-      return outer.traceSend?.(subject, sendInner) ?? sendInner()
-    },
+    traceSend: (subject, send) =>
+      outer.traceSend(subject, (first) =>
+        inner.traceSend(subject, (second) => send(second ?? first)),
+      ),
     track(source) {
       for (const observer of [outer, inner]) observer.track(source)
     },
     countLoss(loss) {
-      for (const observer of [outer, inner]) observer.countLoss?.(loss)
+      for (const observer of [outer, inner]) observer.countLoss(loss)
     },
     countDropped(ticks) {
       for (const observer of [outer, inner]) observer.countDropped(ticks)

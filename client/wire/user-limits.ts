@@ -13,7 +13,7 @@ export const LIMIT_NAMES = ['bytes', 'keys', 'leases'] as const
 /** The limits of one user. */
 export type UserLimits = Record<(typeof LIMIT_NAMES)[number], number>
 
-/** Start of the text of a refusal. Clients of 0.3 know its first part, and report `no-space`. */
+/** Start of the text of a refusal. Its first part makes clients report `no-space`. */
 export const USER_REFUSED = `${BACKLOG_REFUSED}The user `
 
 /** Start of the text of a refusal for another user's lease. The rest is for the user. */

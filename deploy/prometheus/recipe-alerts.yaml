@@ -63,11 +63,10 @@ groups:
           summary: "The job {{ $labels.conclave_job_handler }} of {{ $labels.conclave_job_group }} was due over an hour ago, and has not succeeded since"
           description: Read "conclave cron history", which also has the missed ticks. Fix the cause, and trigger the job. Raise the threshold for jobs that take longer.
 
-      # A leader of version 0.4 reports only that it is active.
       - alert: ConclaveNoWorkingLeader
         expr: >-
           max by (conclave_election_name) (conclave_leader_candidate) > 0
-          unless max by (conclave_election_name) (conclave_leader_working or min_over_time(conclave_leader_active[2m])) > 0
+          unless max by (conclave_election_name) (conclave_leader_working) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -129,7 +129,8 @@ describe('a resumed write lock', () => {
       const third = state === 'restarts' ? await sim.resumeHolder(second) : undefined
       await sim.settle(other.client.kv.delete(key))
       if (third) expect(await sim.settle(writer(third.session).resume())).toBeUndefined()
-      await sim.run(500)
+      // Like any holder, it watches its key after a second.
+      await sim.run(1_500)
       expect(await sim.keys()).toEqual([])
     },
   )

@@ -149,7 +149,7 @@ export class DirectWithdrawal {
     const version = before.text === undefined ? 1 : isRebased ? before.kv!.version + 1 : Number.NaN
     this.#record(bucket, version, after.modRevision)
     this.#isUnreported = false
-    // The leader of an older version rebases nothing.
+    // A leader that does not rebase, such as etcd's, leaves the version unknown.
     if (Number.isNaN(version) || !hasOnlyRate(bucket, this.#rate)) this.tokens = 0
   }
 

@@ -27,12 +27,12 @@ export interface TokenCount extends Rate {
 
 /**
  * Value of the key, as JSON. Its own rate is that of the process that created it. Later processes
- * leave it unchanged, because version 0.1 refuses a bucket whose rate differs from its options.
+ * leave it unchanged.
  */
 export interface Bucket extends TokenCount {
   /** The rate from `setLimit()`, which replaces the options of all processes. */
   readonly override?: Rate
-  /** Separate counts for other intervals. Versions up to 0.3 leave them unchanged. */
+  /** Separate counts for other intervals. */
   readonly windows?: readonly TokenCount[]
 }
 

@@ -3,7 +3,7 @@
 import type { CallContext } from '../../client/host/calls/service.js'
 import type { MessageStream } from '../../client/host/calls/stream.js'
 import { etcdErrors } from '../../client/wire/etcd-errors.js'
-import { Election, Health, Lease, Lifeline, Watch } from '../../client/wire/methods.js'
+import { Election, Health, Lease, Lifeline } from '../../client/wire/methods.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import type { Holding } from '../member/isolation/client-memory.js'
 import type { Member } from '../member/member.js'
@@ -142,7 +142,5 @@ function measureMetadata({ metadata }: Pick<CallContext, 'metadata'>): number {
 function createStreamRefusal(path: string, reason: string): RpcError {
   // After an error that is not one of etcd's, a client assumes that its leases may be revoked.
   if (path === Lifeline.hold.path) return etcdErrors.requestTooManyRequests.error()
-  // After most other statuses, clients up to 0.5 would take their watches to the next member.
-  const isFinal = path === Watch.watch.path
-  return new RpcError(isFinal ? Status.PERMISSION_DENIED : Status.RESOURCE_EXHAUSTED, reason)
+  return new RpcError(Status.RESOURCE_EXHAUSTED, reason)
 }

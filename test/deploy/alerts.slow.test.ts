@@ -142,10 +142,9 @@ const RECIPE_INPUTS: Record<string, Input[]> = {
   ConclaveJobNotSucceeding: [['conclave_job_success_overdue_seconds{}', '0+60x20', '3000+60x20']],
   ConclaveNoWorkingLeader: [
     ['conclave_leader_candidate{instance="a"}', '1x20', '1x20'],
-    // In the bad case, terms begin and fail. In the good one, a leader of 0.4 follows that of a.
+    // In the bad case, terms begin and fail. In the good one, the leader b follows a.
     ['conclave_leader_working{instance="a"}', '1x9 0x10', '0x20'],
-    ['conclave_leader_active{instance="a"}', '1x9 0x10', '1x20'],
-    ['conclave_leader_active{instance="b"}', '_x10 1x10', '0x20'],
+    ['conclave_leader_working{instance="b"}', '_x10 1x10', '0x20'],
   ],
   ConclaveDeadLetters: [['conclave_queue_dead{}', '2x10 0x9', '0x10 1x9']],
 }

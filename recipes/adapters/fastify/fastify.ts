@@ -51,8 +51,7 @@ export async function fastifyConclave(
   const closeServer = () => fastify.close().catch((error) => app.client.log.error(messageOf(error)))
   const stopListening = handlesSignals ? closeOnSignals(closeServer) : undefined
   drainBeforeClose(fastify, app, stopListening)
-  // The coordinator may come from an older copy of the package.
-  app.trackServer?.(fastify.server)
+  app.trackServer(fastify.server)
 
   fastify.addHook('onListen', async () => {
     if (register !== false) void registerServer(app, registration)

@@ -141,7 +141,7 @@ export class Lifecycle {
   async #register(): Promise<void> {
     const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
     // Tests may provide a coordinator of their own.
-    this.#app.trackServer?.(server)
+    this.#app.trackServer(server)
     const { register } = this.#options
     if (!register) return
     const options = register === true ? {} : register

@@ -39,25 +39,10 @@ function addCloser(close: () => Promise<void>): () => void {
   closers.add(close)
   return () => {
     if (!closers.delete(close) || closers.size > 0) return
-    if (exitsWhenClosed && countOlderCopies('SIGTERM') > 0) {
-      // An older copy removes its listeners when it has closed.
-      process.on('removeListener', () => countOlderCopies('SIGTERM') === 0 && process.exit())
-      return
-    }
     for (const signal of SIGNALS) process.off(signal, onSignal)
     if (exitsWhenClosed) process.exit()
     firstSignalMs = undefined
   }
-}
-
-/**
- * Copies up to version 0.3 take our listener for the program's, and leave the exit to it. Theirs has no
- * mark, so it is recognized by the parts of its code that bundlers keep.
- */
-function countOlderCopies(signal: NodeJS.Signals): number {
-  const code = /performance\.now\(\).*performance\.now\(\).*process\.exit\(128 ?\+.*\.signals\[/s
-  return process.listeners(signal).filter((one) => one !== onSignal && code.test(String(one)))
-    .length
 }
 
 function onSignal(signal: NodeJS.Signals): void {
@@ -76,5 +61,5 @@ function countOtherListeners(signal: NodeJS.Signals): number {
     readProperty(process, '__signal_exit_emitter__'),
   ]
   const passive = emitters.map((one) => Number(readProperty(one, 'count') ?? 0))
-  return process.listenerCount(signal) - 1 - countOlderCopies(signal) - passive[0]! - passive[1]!
+  return process.listenerCount(signal) - 1 - passive[0]! - passive[1]!
 }

@@ -263,8 +263,7 @@ export async function commitWithoutMarker(
     .if(...conditions)
     .then(...writes)
     .else(...reads)
-  // The client may come from an older copy of the package.
-  if (rebase !== undefined) txn.allowRebase?.(rebase)
+  if (rebase !== undefined) txn.allowRebase(rebase)
   return awaitCommit(txn.commit(), waiting)
 }
 

@@ -27,7 +27,7 @@ export function reportLoss(client: Keyspace, loss: Loss): void {
   const { log, listeners } = getReports(client)
   log.add(loss)
   for (const listener of listeners) listener(loss)
-  recipeTelemetry.observer?.countLoss?.(loss)
+  recipeTelemetry.observer?.countLoss(loss)
 }
 
 /**

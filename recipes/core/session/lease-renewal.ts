@@ -69,10 +69,9 @@ export class LeaseRenewal implements KeepAliveListener {
       readLeaseEndMs: () => this.keepAlive.aliveUntilMs!,
       onPassed: () => loseSession('expired', this.#createExpiredError(ttlMs + graceMs)),
     })
-    // The client may be of an older version, which ignores unknown fields only in a class instance.
     this.keepAlive = client.lease.keepAlive(lease, this)
     if (isBound(options))
-      this.binding = client.lease.bind?.(lease.id, {
+      this.binding = client.lease.bind(lease.id, {
         allowsProxies: options.releaseOn === 'disconnect',
         isExplicit: !(IS_DEFAULT in options),
         delayMs: options.releaseDelayMs,

@@ -6,7 +6,7 @@ import type { Loss } from '../losses/loss.js'
 /** A piece of work, as reports name it. */
 export type Work = Pick<Loss, 'kind' | 'name' | 'id'>
 
-/** A callback, seen from its session. The two may come from different versions of the package. */
+/** A callback, seen from its session. */
 export interface Retention {
   readonly key: string
   readonly work: Work
@@ -16,13 +16,13 @@ export interface Retention {
   markLost(): void
 }
 
-/** What a callback needs from its session. One from version 0.3 retains nothing. */
+/** What a callback needs from its session. */
 export interface RetainingSession {
   readonly client: Keyspace
   readonly owner: string
   readonly alive: boolean
-  readonly retained?: RetainedKeys
-  readonly renewalEnded?: AbortSignal
+  readonly retained: RetainedKeys
+  readonly renewalEnded: AbortSignal
 }
 
 /** The retained keys of one session. */

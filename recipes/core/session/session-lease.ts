@@ -12,13 +12,10 @@ export interface SessionLease extends RetainingSession {
   readonly isResumed: boolean
   readonly signal: AbortSignal
   readonly shouldMergeWrites: boolean
-  /** A session of version 0.4 has none. */
-  readonly waitingKeys?: WaitingKeys | undefined
+  readonly waitingKeys: WaitingKeys | undefined
   check(): void
   lose(reason: LossReason, cause?: ConclaveError): void
-  /** A session of version 0.3 has none. */
-  reportLoss?(work: Work, reason: LossReason): void
-  /** A session of version 0.5 has none. */
-  findLossCause?(reason: LossReason): LossFinding | undefined
+  reportLoss(work: Work, reason: LossReason): void
+  findLossCause(reason: LossReason): LossFinding | undefined
   onLost(listener: (error: LostError) => void): () => void
 }

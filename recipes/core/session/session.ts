@@ -210,7 +210,7 @@ export class Session implements AsyncDisposable {
 
   /**
    * What would free the keys if the process died now. `expiry` unless a member has confirmed more:
-   * on etcd, on older members, through a proxy with `exit`, and while the client changes members.
+   * on etcd, through a proxy with `exit`, and while the client changes members.
    * On a direct connection, `disconnect` is the same as `exit`, and is reported as that.
    */
   get releaseOn(): ReleaseOn {

@@ -134,7 +134,7 @@ export class Run {
   lose(reason: LossReason, cause?: unknown): void {
     if (this.#stop?.cause === 'lost') return
     if (this.phase === 'claimed' || this.phase === 'running') this.reportLoss(reason)
-    const finding = this.session.findLossCause?.(reason)
+    const finding = this.session.findLossCause(reason)
     this.stop('lost', new LostError(`Run ${this.#name}`, reason, cause, finding))
   }
 

@@ -27,7 +27,7 @@ export function listMissing(
 }
 
 function explain({ metrics, reading, hasResponded }: SurveyedMember, what: string): string {
-  if (metrics !== undefined) return `etcd and older members do not report ${what}.`
+  if (metrics !== undefined) return `etcd does not report ${what}.`
   if (reading === undefined) return 'not among the endpoints.'
   if (!hasResponded) return 'no response at the advertised URL.'
   return reading.metricsProblem ?? "the endpoint does not serve the member's metrics."

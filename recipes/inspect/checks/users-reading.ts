@@ -10,7 +10,7 @@ interface AskedMember {
   readonly status: MemberStatus | undefined
 }
 
-/** What a member reports about the users. etcd and older members report none. */
+/** What a member reports about the users. etcd reports none. */
 export interface UsersReading {
   /** Whether that member applies the limits. */
   readonly isIsolated: boolean

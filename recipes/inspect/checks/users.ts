@@ -16,11 +16,7 @@ export function* checkUsers({ members, users }: Survey): Iterable<Outcome> {
   if (open.length === 0) return
   const roles = users?.roles ?? []
   const expectsLimits = isolated !== undefined || roles.some((role) => role.startsWith('limits:'))
-  // Members of 0.3 report no users, and etcd has no limits to turn on.
-  const hasSeveralUsers =
-    all.some(({ usages }) => usages.length > 1) ||
-    (open.some(({ metrics }) => metrics?.find('conclave_version')) &&
-      roles.some((role) => role.startsWith('service:')))
+  const hasSeveralUsers = all.some(({ usages }) => usages.length > 1)
   if (expectsLimits || hasSeveralUsers)
     yield {
       check: 'space',
@@ -28,8 +24,7 @@ export function* checkUsers({ members, users }: Survey): Iterable<Outcome> {
       subject: isolated ? open.map(({ name }) => name).join(', ') : 'cluster',
       problem: 'users have no limits',
       detail: `${expectsLimits ? 'The limits that you have set are off. ' : ''}One user can fill the store, or revoke the leases of another.`,
-      remedy:
-        "See who uses what with 'conclave du', and run all members with conclave 0.4 or newer and --isolate-users.",
+      remedy: "See who uses what with 'conclave du', and run all members with --isolate-users.",
     }
 }
 

@@ -189,7 +189,7 @@ export class ItemClaim {
   lose(reason: LossReason, cause?: unknown): void {
     if (this.#state !== 'held') return
     this.#state = 'lost'
-    const finding = this.membership.session.findLossCause?.(reason)
+    const finding = this.membership.session.findLossCause(reason)
     this.#lostError = new LostError(this.#description, reason, cause, finding)
     this.membership.session.reportLoss(this.work, reason)
     this.#abort(this.#lostError)
@@ -411,7 +411,7 @@ export class ItemClaim {
         const hasLeft = hasCode(membership.signal.reason, 'closed')
         const why = hasLeft ? 'unanswered' : this.#lossReason
         membership.session.reportLoss(this.work, why)
-        const finding = membership.session.findLossCause?.(why)
+        const finding = membership.session.findLossCause(why)
         throw new LostError(this.#description, this.#lossReason, undefined, finding)
       },
       (error: unknown) => {

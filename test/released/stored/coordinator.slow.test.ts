@@ -1,3 +1,5 @@
+/** The data of the first `Coordinator` opens whole. */
+
 import { expect, test } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
 import { Coordinator } from '../../../recipes/index.js'

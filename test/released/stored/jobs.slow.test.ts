@@ -1,3 +1,5 @@
+/** The jobs that a release has stored mean the same to this version, and after a rollback. */
+
 import { describe, expect, test } from '@jest/globals'
 import { waitForAbort } from '../../../recipes/core/retry/abort.js'
 import type { Coordinator, Cron, JobHandler, JobOptions } from '../../../recipes/index.js'

@@ -53,7 +53,7 @@ export function isGoing(pod: Pod): boolean {
   return pod.metadata.deletionTimestamp !== undefined || isCutOff(pod)
 }
 
-/** Whether the pod runs a member that is ready. The sleeping pods of 0.5 are ready too. */
+/** Whether the pod runs a member that is ready. */
 export function isServing(pod: Pod | undefined): boolean {
   return isRunning(pod) && hasCondition(pod!, 'Ready') && !isSleeping(pod!)
 }
