@@ -1,11 +1,11 @@
 /** The last release and this version run their jobs together. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import type { Coordinator, Cron } from '../../../recipes/index.js'
+import type { Coordinator, Cron, RunContext } from '../../../recipes/index.js'
 import { sampleCases } from '../../support/depth.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { DEPLOYS, getServer, startService } from '../versions.js'
+import { DEPLOYS, getServer, startMember, startService } from '../versions.js'
 
 const LEAP_DAY = '0 3 29 2 *'
 
@@ -63,6 +63,32 @@ describeReleased('the jobs of a service', () => {
           await waitFor('a tick', () => ticks.at(-1)! > closedMs)
         }
       expect(ticks).toEqual(ticks.map((_, i) => ticks[0]! + 100 * i))
+    })
+
+    test('run no tick twice while the instances and the member are killed and replaced', async () => {
+      const cluster = await startMember(from)
+      const ticks: string[] = []
+      let count = 0
+      const start = async (version: typeof from) => {
+        const app = await startService(version, cluster, {}, `i${count++}`)
+        const work = ({ job, scheduledMs }: RunContext) => ticks.push(`${job} ${scheduledMs}`)
+        for (const job of 'abcd')
+          await app.schedule(job, '@every 100ms', work, { catchUp: 'all', overlap: 'allow' })
+        return app
+      }
+      const waitForTicks = () => {
+        const enough = ticks.length + 12
+        return waitFor('ticks', () => ticks.length > enough)
+      }
+      for (const old of [await start(from), await start(from)]) {
+        await start(to)
+        await waitForTicks()
+        old.client.close()
+        await cluster.members[0]!.end('SIGKILL')
+        cluster.members[0]!.start({ server: await getServer(to) })
+        await waitForTicks()
+      }
+      expect(ticks).toEqual([...new Set(ticks)])
     })
 
     test('run on the other version when they are triggered', async () => {

@@ -44,7 +44,7 @@ export const STALL_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/core/callbacks/callback.js',
-        find: 'this.#session.retained?.delete(this);',
+        find: 'this.#session.retained.delete(this);',
         replace: '',
       },
     ],
