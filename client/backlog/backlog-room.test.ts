@@ -25,7 +25,16 @@ async function fill(report: (bytes: number) => number, timeLeftShare = 1) {
     { now: () => 0, after } as unknown as Clock,
     { next: () => 0.5 } as unknown as Random,
   )
-  const txn = { backlogPrefix: Buffer.from('q/'), success: [{ requestPut: { value: VALUE } }] }
+  const backlogTerms = encodeBytes(BacklogTerms, {
+    keysMax: 450_000,
+    versions: 9,
+    versionBytes: 160,
+  })
+  const txn = {
+    backlogPrefix: Buffer.from('q/'),
+    backlogTerms,
+    success: [{ requestPut: { value: VALUE } }],
+  }
   const write = async () => {
     for (; bytes < 10 * QUOTA; bytes += VALUE.length) await room.check(txn, timeLeftShare)
   }
@@ -66,18 +75,4 @@ test.each([
   })
   const checked = room.check({ backlogPrefix: Buffer.from('q/'), backlogTerms }, 1)
   await expect(checked).rejects.toThrow(text)
-})
-
-test.each([
-  ['q/v', 'has 4000000 entries, and the limit is 4000000.'],
-  ['topic/', 'has 2000000 entries, and the limit is 450000.'],
-])('recipes of 0.3, which send no terms, keep their limit for %s', async (prefix, text) => {
-  const response = { dbSizeQuota: 2 ** 40, dbSizeInUse: 2 ** 30, count: 2_000_000 }
-  const call = async () => ({ ...response, kvs: [{ value: Buffer.alloc(1) }] })
-  const room = new BacklogRoom(
-    { call } as unknown as Calls,
-    { now: () => 0 } as Clock,
-    {} as Random,
-  )
-  await expect(room.check({ backlogPrefix: Buffer.from(prefix) }, 1)).rejects.toThrow(text)
 })

@@ -1,5 +1,5 @@
 /**
- * Applies the limit on backlogs (wire/backlog.ts) for etcd and for older members, which do not.
+ * Applies the limit on backlogs (wire/backlog.ts) for servers that do not, such as etcd.
  *
  * One check allows the client to write a small part of the free space, so that checks are rare and
  * a hundred clients together still leave room.
@@ -21,7 +21,6 @@ import {
 } from '../wire/backlog.js'
 import type { Init } from '../wire/codec.js'
 import { BacklogTerms, type StatusResponse, type TxnRequest } from '../wire/generated/rpc.js'
-import { guessLegacyTerms } from '../wire/legacy-backlog.js'
 import { KV, Maintenance } from '../wire/methods.js'
 
 const MiB = 2 ** 20
@@ -105,6 +104,7 @@ export class BacklogRoom {
    */
   async check(txn: Init<TxnRequest>, timeLeftShare: number): Promise<void> {
     const [backlog, bytes] = [toBacklog(txn), measurePuts(txn)]
+    if (backlog === undefined) return
     const usage = await this.#measure(backlog, bytes)
     if (usage === undefined) return
     this.#decide(backlog, bytes, usage)
@@ -196,15 +196,14 @@ export class BacklogRoom {
   }
 }
 
-/** Recipes from a package of 0.3 can use this client, and send no terms. */
-function toBacklog({ backlogPrefix, backlogTerms }: Init<TxnRequest>): Backlog {
-  const prefix = backlogPrefix!
+/** Returns undefined without valid terms. A member rejects malformed ones, and etcd ignores them. */
+function toBacklog({ backlogPrefix, backlogTerms }: Init<TxnRequest>): Backlog | undefined {
+  if (!backlogTerms?.length) return undefined
   try {
-    if (backlogTerms?.length) return { prefix, terms: BacklogTerms.decode(backlogTerms) }
+    return { prefix: backlogPrefix!, terms: BacklogTerms.decode(backlogTerms) }
   } catch {
-    // A member rejects malformed terms with an error of its own, and etcd ignores them.
+    return undefined
   }
-  return { prefix, terms: guessLegacyTerms(prefix) }
 }
 
 /** A client can sample only the first values of a range, so it reads each part separately. */

@@ -10,7 +10,6 @@ import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
 import { readQueueHistory } from './queues/history.js'
-import { SPANS_MS } from './queues/spans.js'
 
 /** Each has a value of up to 16 KiB. */
 const ITEMS_PER_PAGE = 20
@@ -65,12 +64,6 @@ export const queries = {
 
   queueHistory: (context: Context, params: Params) =>
     readQueueHistory(context, new QueueKeys(params.text('path')), params.findInteger('span')),
-
-  /** For the pages of older versions: the states in the 15 minutes before the shown moment. */
-  async queueSamples(context: Context, params: Params) {
-    const keys = new QueueKeys(params.text('path'))
-    return (await readQueueHistory(context, keys, SPANS_MS[0])).samples.slice(0, -1)
-  },
 }
 
 export const actions = {

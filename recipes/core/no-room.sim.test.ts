@@ -158,12 +158,9 @@ test('the smallest heap of any member limits a queue', async () => {
   await sim.settle(queue.enqueue(''))
 })
 
-test.each([
-  [4_000_000, 'other'],
-  [450_000, 'q/live/consumer/1'],
-])('a queue has at most %i items beside the key %s', async (count, key) => {
+test('a queue has at most 4,000,000 items', async () => {
+  const count = 4_000_000
   const queue = new Queue<string>(await start(1, { quotaBackendBytes: -1 }), 'q')
-  await sim.settle(queue.client.kv.put(key, '{}'))
   jest.spyOn(Store.prototype, 'keyCount', 'get').mockReturnValue(2 * count)
   jest.spyOn(Store.prototype, 'estimateLive').mockReturnValue({ count, bytes: 0 })
   expect((await fill(() => queue.enqueue(''))).message).toContain(`the limit is ${count}`)

@@ -1,4 +1,4 @@
-/** Recipes send the terms of their backlogs, so that the member need not guess. */
+/** Recipes send the terms of their backlogs. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import type { Keyspace } from '../../client/index.js'
@@ -16,18 +16,14 @@ test.each<[string, number, (client: Keyspace) => Promise<unknown>]>([
   ['queue', 4_000_000, (client) => new Queue(client, 'q').enqueue('')],
   ['topic', 450_000, (client) => new Topic(client, 't').publish('')],
   ['cron group', 450_000, (client) => new Cron(client, 'g').put({ name: 'j' })],
-])(
-  'a %s asks for %i keys, under a prefix that gets as many from 0.3',
-  async (kind, keysMax, add) => {
-    const { client, injectFault } = sim.worker('a')
-    const sent: Partial<TxnRequest>[] = []
-    void injectFault('Txn', 'held', (request) => {
-      sent.push(request)
-      return false
-    })
-    await sim.settle(add(client))
-    const { backlogPrefix, backlogTerms } = sent.findLast((one) => one.backlogPrefix?.length)!
-    expect(BacklogTerms.decode(backlogTerms!)).toMatchObject({ keysMax, versions: 9 })
-    expect(`${backlogPrefix}`.endsWith('/v')).toBe(kind === 'queue')
-  },
-)
+])('a %s asks for %i keys', async (_, keysMax, add) => {
+  const { client, injectFault } = sim.worker('a')
+  const sent: Partial<TxnRequest>[] = []
+  void injectFault('Txn', 'held', (request) => {
+    sent.push(request)
+    return false
+  })
+  await sim.settle(add(client))
+  const { backlogTerms } = sent.findLast((one) => one.backlogPrefix?.length)!
+  expect(BacklogTerms.decode(backlogTerms!)).toMatchObject({ keysMax, versions: 9 })
+})

@@ -6,7 +6,6 @@ import { hasCode } from './errors.js'
 
 /** The terms of a backlog that has none of its own. Each entry weighs as much as a queue's item. */
 export const BACKLOG_TERMS: BacklogTerms = {
-  // A queue consumer of version 0.2 loads up to 500,000.
   keysMax: 450_000,
   // An enqueue writes a third of an item's versions, and its claim and acknowledgement the rest.
   versions: 9,
@@ -28,14 +27,13 @@ export interface RecipeBacklog {
  *
  * @param backlog a prefix alone has the {@link BACKLOG_TERMS}.
  */
-export function markBacklog<T extends Partial<Pick<Txn, 'addsToBacklog'>>>(
+export function markBacklog<T extends Pick<Txn, 'addsToBacklog'>>(
   txn: T,
   backlog: RecipeBacklog | string,
 ): T {
   const { prefix, terms } =
     typeof backlog === 'string' ? { prefix: backlog, terms: BACKLOG_TERMS } : backlog
-  // The client may come from an older copy of the package.
-  txn.addsToBacklog?.(prefix, terms)
+  txn.addsToBacklog(prefix, terms)
   return txn
 }
 

@@ -167,7 +167,7 @@ export interface ShownValue {
 /** An item in a queue. */
 export interface QueuedItem extends WaitingItem, ShownValue {
   readonly state: 'ready' | 'delayed' | 'inflight'
-  /** By the producer's clock. On etcd, undefined for an item that an older version wrote without a time. */
+  /** By the producer's clock. On etcd, undefined for an item whose record has no time. */
   readonly enqueuedMs: number | undefined
   /** The consumer that has claimed it. */
   readonly owner: string | undefined
@@ -208,7 +208,7 @@ export interface DeadLetterError {
   readonly lastMs: number
 }
 
-/** The limits, workers and throughput of a queue. Consumers of version 0.2 are not included. */
+/** The limits, workers and throughput of a queue. */
 export interface QueueStats {
   readonly limits: QueueLimits
   /** Up to 2,000. `acked` and `failed` count a worker's attempts since it joined. */

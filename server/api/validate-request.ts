@@ -8,6 +8,7 @@ import type {
   TxnRequest,
 } from '../../client/wire/generated/rpc.js'
 import type { Member } from '../member/member.js'
+import { hasBacklog } from '../member/space/backlog-terms.js'
 import {
   checkDeleteRange,
   checkPut,
@@ -52,7 +53,7 @@ export const validateRequest = {
   txn(member: ValidationContext, request: TxnRequest): (() => void) | undefined {
     checkTxn(request, member.config.maxTxnOps)
     if (isReadOnly(request)) return undefined
-    if (request.backlogPrefix.length > 0) return member.backlogs.admit(request)
+    if (hasBacklog(request)) return member.backlogs.admit(request)
     assertRoomFor(member, { txn: request })
     return undefined
   },

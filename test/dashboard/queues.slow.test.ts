@@ -211,8 +211,10 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
     test('opens with the past in its charts, as far as it is kept', async () => {
       const queue = createQueue('thumbnails')
       const readDepths = async () => {
-        const { data } = await call(`${shop().dashboard.url}api/queueSamples?path=${queue.name}`)
-        return (data as { depth: number }[]).map(({ depth }) => depth)
+        const { data } = await call(`${shop().dashboard.url}api/queueHistory?path=${queue.name}`)
+        return (data as { samples: { depth: number }[] }).samples
+          .slice(0, -1)
+          .map(({ depth }) => depth)
       }
       const compact = async () =>
         shop().client.kv.compact((await shop().client.kv.put('other', '')).revision)

@@ -1,144 +1,172 @@
-/** Queues that the second release of 0.1 stored, and its producers and consumers beside today's. */
+/** The queues of each release open whole, and a deploy from or to the last release loses no item. */
 
-import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
+import { resolve } from 'node:path'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
 import { type Client, connect } from '../../client/index.js'
-import { Queue, type QueueOptions } from '../../recipes/index.js'
+import { Queue } from '../../recipes/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { PATIENT_MS } from '../support/client/patient.js'
+import { byDepth, IS_FULL, sampleCases } from '../support/depth.js'
+import { startHolder } from '../support/processes/holder.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, type ReleasedBuild } from './released-build.js'
+import type { QueueProgramSpec } from './queue-program.js'
+import { buildRelease, describeReleased, listReleases, type Release } from './released-build.js'
 
-const YEAR_MS = 365 * 86_400_000
+const HOUR_MS = 3_600_000
+const PROGRAM = 'dist/test/released/queue-program.js'
 
-describeReleased('queues of the released version and this one', () => {
-  let build: ReleasedBuild
+describeReleased('a queue', () => {
   let cluster: ProcessCluster
-  const clients: Client[] = []
-  const warnings: string[] = []
-
+  let client: Client
+  const getOptions = () => ({ endpoints: cluster.endpoints, log: silentLog, timeoutMs: PATIENT_MS })
   beforeAll(async () => {
-    build = await buildRelease('0.1-second')
-    cluster = await ProcessCluster.start(1, { flags: ['--storage=memory'] })
+    cluster = await ProcessCluster.start(1)
+    client = connect(getOptions())
   })
-  afterEach(() => {
-    for (const client of clients.splice(0)) client.close()
-    warnings.length = 0
-  })
-  afterAll(async () => {
-    await cluster?.stop()
+  afterAll(() => {
+    client?.close()
+    return cluster?.stop()
   })
 
-  /** Opens a queue on a client of its own. */
-  async function open(version: 'old' | 'new', name: string, options: QueueOptions<string> = {}) {
-    const old = { ...(await build.importClient()), ...(await build.importRecipes()) }
-    const api = version === 'old' ? old : { connect, Queue }
-    const log = { ...silentLog, warn: (line: string) => warnings.push(line) }
-    clients.push(api.connect({ endpoints: cluster.endpoints, log, timeoutMs: 30_000 }))
-    return new api.Queue<string>(clients.at(-1)!, name, { owner: version, ...options })
+  /** Opens a queue with a client of the same release. */
+  async function openReleased(release: Release, name: string): Promise<Queue<string>> {
+    const build = await buildRelease(release)
+    const own = (await build.importClient()).connect(getOptions())
+    cleanups.push(() => own.close())
+    return new (await build.importRecipes()).Queue<string>(own, name, { ttlSeconds: 60 })
   }
 
-  test('a stored queue opens whole', async () => {
-    const old = await open('old', 'stored', { attemptsMax: 1, lengthMax: 10 })
-    const ids = ['done', 'dead', 'inflight', 'ready']
-    await old.enqueueMany(ids.map((id) => ({ id, value: id })))
-    await old.enqueue('delayed', { id: 'delayed', delayMs: 3_600_000, priority: 5 })
-    await (await old.receive()).ack()
-    await (await old.receive()).nack({ reason: new RangeError('too far') })
-    await old.receive()
+  /** Ends the sessions and roles of a queue's consumers, as their expiry would. */
+  async function expireLeases(name: string): Promise<void> {
+    for (const folder of ['control', 'status/worker', 'live/claim', 'live/consumer'])
+      for (const { lease } of (await client.kv.getAll(`${name}/${folder}/`)).kvs)
+        await client.lease.revoke(lease).catch(() => {})
+  }
 
-    const queue = await open('new', 'stored', { lengthMax: 10, backoffMs: () => 0 })
-    const [before, after] = [await old.inspect(), await queue.inspect()]
-    for (const part of ['ready', 'delayed', 'inflight', 'dead'] as const)
-      expect(JSON.stringify(after[part])).toBe(JSON.stringify(before[part]))
-    for (const id of ['dead', 'inflight', 'ready', 'delayed'])
-      expect(await queue.get(id)).toMatchObject({ state: id, value: id })
-    const error = 'RangeError: too far'
-    expect(await queue.dead.list()).toMatchObject([{ error, failure: { message: error } }])
-    const again = await queue.enqueueMany(ids.map((id) => ({ id, value: 'again' })))
-    expect(again.map(({ duplicate }) => duplicate)).toEqual([true, true, true, true])
+  /** Acknowledges items, and returns their values in the order of delivery. */
+  async function take(queue: Queue<string>, count: number): Promise<string[]> {
+    const values: string[] = []
+    while (values.length < count) {
+      const items = await queue.claim({ max: Math.min(100, count - values.length) })
+      values.push(...items.map(({ value }) => value))
+      await Promise.all(items.map((item) => item.ack()))
+    }
+    return values
+  }
 
-    await old.close()
-    await queue.dead.requeueAll()
+  const releases = byDepth<Release[]>(['0.2', '0.6'], listReleases('0.1-first'))
+  test.each(releases)('that %s has filled is whole and in order', async (release) => {
+    const worker = await openReleased(release, release)
+    await worker.enqueueMany(['dead', 'running'].map((id) => ({ id, value: id })))
+    await (await worker.receive()).nack({ retry: false, reason: new Error('bounced') })
+    await worker.receive()
+    ;(worker.client as Client).close()
+    await expireLeases(release)
+
+    // From 0.3 on, the first 1,000 of these go to the old keys, and the rest to today's.
+    const producer = await openReleased(release, release)
+    await producer.enqueue('delayed', { id: 'delayed', delayMs: HOUR_MS })
+    const waiting = Array.from({ length: 1_200 }, (_, i) => ({
+      value: `${i}`.padEnd(i % 7 ? 0 : 600),
+      priority: i % 3,
+      ...(i % 2 && { id: `${9_999 - i}` }),
+    }))
+    await producer.enqueueMany(waiting)
+    const grouped = listReleases('0.3').includes(release) ? ['c', 'b', 'a'] : []
+    for (const id of grouped) await producer.enqueue(id, { id, group: 'a/b %', priority: -1 })
+
+    await using queue = new Queue<string>(client, release, { ttlSeconds: 60 })
+    expect(await queue.length()).toBe(waiting.length + grouped.length + 2)
+    expect(await queue.get('9998')).toMatchObject({ state: 'ready', value: '1' })
+    expect(await queue.dead.list()).toMatchObject([{ value: 'dead', error: 'Error: bounced' }])
+    const [high, middle, low] = [2, 1, 0].map((priority) =>
+      waiting.filter((one) => one.priority === priority).map(({ value }) => value),
+    )
+    const expected = [high!, middle!, 'running', low!, grouped].flat()
+    expect(await take(queue, expected.length)).toEqual(expected)
+    expect(await queue.get('delayed')).toMatchObject({ state: 'delayed' })
     await queue.changeDelay('delayed', 0)
-    const items = await queue.claim({ max: 10 })
-    expect(items.map(({ value, attempt }) => `${value} ${attempt}`)).toEqual([
-      'delayed 1',
-      'inflight 2',
-      'ready 1',
-      'dead 1',
-    ])
+    await queue.dead.requeue('dead')
+    expect(await take(queue, 2)).toEqual(['delayed', 'dead'])
+    const { kvs } = await client.kv.getAll(`${release}/`)
+    expect(kvs.filter(({ lease }) => lease === 0n).map(({ keyString }) => keyString)).toEqual([])
   })
 
-  test('producers and consumers of both lose and double nothing', async () => {
-    const options = { lengthMax: 40, attemptsMax: 2, backoffMs: () => 0 }
-    const queues = [await open('old', 'mixed', options), await open('new', 'mixed', options)]
-    const acked: string[][] = [[], []]
-    for (const [i, queue] of queues.entries()) {
-      const consumer = queue.consume(
-        ({ value, attempt }) => {
-          if (value.endsWith('00') || (value.endsWith('7') && attempt === 1)) throw new Error('no')
-        },
-        { concurrency: 4, prefetch: 4 },
-      )
-      consumer.on('acked', ({ value }) => acked[i]!.push(value))
-    }
-    const values = Array.from({ length: 300 }, (_, i) => `${i}`)
-    const produce = async (queue: Queue<string>, all: readonly string[]) => {
-      for (const value of all) await queue.enqueue(value, { id: value, whenFull: 'wait' })
-    }
-    // Both versions enqueue every id.
-    await Promise.all([produce(queues[0]!, values), produce(queues[1]!, [...values].reverse())])
-    await waitFor('an empty queue', async () => (await queues[1]!.length()) === 0)
-    await Promise.all(queues.map((queue) => queue.close()))
-    expect(acked.flat().sort()).toEqual(values.filter((value) => !value.endsWith('00')).sort())
-    expect(acked.map(({ length }) => length > 0)).toEqual([true, true])
-    for (const { dead } of queues)
-      expect(await dead.list()).toMatchObject(
-        ['100', '200'].map((value) => ({ value, attempts: 2, error: 'Error: no' })),
-      )
-  })
-
-  test('producers of both fill a queue exactly', async () => {
-    const options = { lengthMax: 150 }
-    const queues = [await open('old', 'full', options), await open('new', 'full', options)]
-    const fill = async (queue: Queue<string>) => {
-      for (;;) await queue.enqueueMany([{ value: 'x' }, { value: 'y' }])
-    }
-    for (const filling of queues.map((queue) => fill(queue).catch(({ code }) => code)))
-      expect(await filling).toBe('queue-full')
-    expect(await queues[0]!.length()).toBe(150)
-  })
-
-  test('old consumers respect long delays and changes by id', async () => {
-    const [early, queue] = [await open('old', 'changed'), await open('new', 'changed')]
-    await queue.enqueue('first')
-    await (await early.receive()).ack()
-    for (const id of ['years', 'removed', 'replaced'])
-      await queue.enqueue(id, { id, delayMs: 50 * YEAR_MS, priority: 1 })
-    await queue.remove('removed')
-    await queue.replace('replaced', 'new value', { delayMs: 0, priority: 0 })
-    for (const old of [early, await open('old', 'changed')]) {
-      const items = await old.claim({ max: 10 })
-      expect(items.map(({ value }) => value)).toEqual(['new value'])
-      await items[0]!.release()
-    }
-  })
-
-  test('an upsert takes its item away from an old consumer', async () => {
-    const [old, queue] = [await open('old', 'upserted'), await open('new', 'upserted')]
-    await queue.upsert('x', 'first')
-    const item = await old.receive()
-    await queue.upsert('x', 'second')
-    await expect(item.ack()).rejects.toMatchObject({ name: 'LostError' })
-    expect((await old.receive()).value).toBe('second')
-  })
-
-  test('old consumers ignore a pause, and a warning names them', async () => {
-    const [old, queue] = [await open('old', 'paused'), await open('new', 'paused')]
-    const waiting = old.receive()
-    await waitFor('the consumer', async () => (await queue.participants()).length === 1)
-    await queue.pause()
-    expect(warnings).toEqual([expect.stringContaining('older version continue: "old"')])
+  test('gets a dead letter of this version back in its own keys from 0.6', async () => {
+    await using queue = new Queue<string>(client, 'letter')
     await queue.enqueue('x')
-    expect((await waiting).value).toBe('x')
+    await (await queue.receive()).nack({ retry: false })
+    await queue.close()
+    await (await openReleased('0.6', 'letter')).dead.requeueAll()
+    expect(await client.kv.count('letter/v2/')).toBe(1)
   })
+
+  const deploys = [
+    ['0.6', 'today', 'producer'],
+    ['today', '0.6', 'consumer'],
+    ['0.6', 'today', 'consumer'],
+    ['today', '0.6', 'producer'],
+  ] as const
+  test.each(sampleCases(deploys, 2))(
+    'loses no item in a deploy from %s to %s, %ss first',
+    async (from, to, first) => {
+      const queue = `${from}-${first}`
+      const dists = { '0.6': (await buildRelease('0.6')).dist, today: resolve('dist') }
+      const read = async (kind: 'sent' | 'acked') =>
+        (await client.kv.getAll(`${queue}-${kind}/`)).kvs
+      let count = 0
+      const start = async (role: QueueProgramSpec['role'], version: typeof from) => {
+        const name = `${role}${count++}`
+        const spec = { dist: dists[version], endpoints: cluster.endpoints, role, queue, name }
+        const { kill } = await startHolder<QueueProgramSpec>(spec, PROGRAM)
+        cleanups.push(kill)
+        await waitFor(`the work of ${name}`, async () => {
+          const work = await read(role === 'producer' ? 'sent' : 'acked')
+          return work.filter((kv) => kv.text() === name).length >= 20
+        })
+        return kill
+      }
+      const kills = {
+        producer: await start('producer', from),
+        consumer: await start('consumer', from),
+      }
+      for (const role of [first, first === 'producer' ? 'consumer' : 'producer'] as const) {
+        const killPrevious = kills[role]
+        kills[role] = await start(role, to)
+        await killPrevious()
+        // Without a dispatcher, a producer of 0.6 writes the old keys.
+        await kills.consumer()
+        await expireLeases(queue)
+        const goal = (await read('sent')).length + 20
+        await waitFor('a backlog', async () => (await read('sent')).length >= goal)
+        kills.consumer = await start('consumer', role === 'producer' && first === role ? from : to)
+      }
+      await kills.producer()
+      await waitFor('an empty queue', async () => (await new Queue(client, queue).length()) === 0)
+      const acks = new Map((await read('acked')).map((kv) => [kv.keyString, kv.version]))
+      const sent = (await read('sent')).map(({ keyString }) =>
+        keyString.replace('-sent/', '-acked/'),
+      )
+      expect(sent.filter((key) => acks.get(key) !== 1)).toEqual([])
+    },
+  )
+
+  if (IS_FULL)
+    test('with 450,000 items of 0.2 is whole and in order', async () => {
+      const values = Array.from({ length: 450_000 }, (_, i) => `${i}`)
+      const producer = await openReleased('0.2', 'long')
+      for (let i = 0; i < values.length; i += 10_000)
+        await producer.enqueueMany(values.slice(i, i + 10_000).map((value) => ({ value })))
+      await using queue = new Queue<string>(client, 'long', { ttlSeconds: 60 })
+      expect(await queue.length()).toBe(values.length)
+      let count = 0
+      await new Promise<void>((done, reject) => {
+        const handle = ({ value }: { value: string }) => {
+          if (value !== values[count++]) reject(new Error(`Item ${value} came as number ${count}`))
+          if (count === values.length) done()
+        }
+        queue.consume(handle, { concurrency: 200 })
+      })
+    }, 1_200_000)
 })

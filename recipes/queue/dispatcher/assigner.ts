@@ -76,12 +76,12 @@ export class Assigner {
     onAbort(context.signal, () => this.#timer?.cancel())
   }
 
-  /** Offers and recalls items. Returns for how many more there is room. */
-  assign(): number {
+  /** Offers and recalls items. */
+  assign(): void {
     const offers = this.#offers
     if (this.#local.isPaused()) {
       offers.recallAll()
-      return 0
+      return
     }
     const available = [...offers.workers.values()].filter(
       ({ id, recall, isSilent }) => id !== this.#local.formerId && !recall && !isSilent,
@@ -92,7 +92,6 @@ export class Assigner {
     if (typeof next === 'object' && !this.#isLimited) this.#offerAhead(available, next)
     this.#recallUnused(room > 0 && next !== 'unknown')
     if (allowed <= 0) this.#wakeAt(this.#context.client.clock.now() + this.#rate.nextFreeInMs)
-    return Math.min(room, allowed)
   }
 
   get #isLimited(): boolean {

@@ -58,7 +58,7 @@ test('groups take turns with each other, and with the items that have none', asy
   )
   await sim.until('ten have started', () => values.length >= 10)
   expect(values.slice(0, 10).join(' ')).toBe(
-    'large0 plain0 small0 plain1 large1 plain2 small1 plain3 large2 plain4',
+    'plain0 large0 plain1 small0 plain2 large1 plain3 small1 plain4 large2',
   )
 })
 

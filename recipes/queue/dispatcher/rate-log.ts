@@ -30,7 +30,7 @@ interface RateRecord {
   readonly wallMs: number
   /** The writer's monotonic clock, and its time. */
   readonly clock?: { readonly id: string; readonly nowMs: number }
-  /** The sum of `offers`, for version 0.3, which knows none of the optional fields. */
+  /** The sum of `offers`. A stored log may have only this sum. */
   readonly offered: number
   readonly offers?: readonly OpenOffer[]
   readonly claims: readonly (readonly [ageMs: number, count: number])[]
@@ -72,7 +72,7 @@ export class RateLog {
     const stored = parseRecord<RateRecord>(kv, ['wallMs', 'offered'])
     if (stored === undefined) return
     const { client } = this.#context
-    const { wallMs, clock, claims, offered, offers, timer } = stored
+    const { wallMs, clock, claims, offered, offers = [['', offered, 0]], timer } = stored
     let passedMs = 0
     if (this.#intervalMs > TIMER_MS_MAX) passedMs = Math.max(0, client.clock.wall() - wallMs)
     else if (clock?.id === getClockId(client)) passedMs = this.#nowMs - clock.nowMs
@@ -80,8 +80,7 @@ export class RateLog {
     const storedMs = this.#nowMs - passedMs
     for (const [ageMs, count] of claims) this.add(count, storedMs - ageMs)
     this.#timer = timer && { id: timer.id, startMs: storedMs - timer.passedMs }
-    if (offers) this.addEnded(offers, workers)
-    else this.add(offered)
+    this.addEnded(offers, workers)
     this.isStoreOutdated = (await this.startTimer()) || offered > 0
   }
 

@@ -106,7 +106,7 @@ describe('the id of a cancelled, running item', () => {
     },
   )
 
-  test('is free after a worker of 0.3 has ended the item, which leaves a key', async () => {
+  test('is free although a key has outlived the item, as version 0.3 stored it', async () => {
     await sim.settle(user.worker.client.kv.put('q/cancelled/x', ''))
     await sim.settle(queue.enqueue('new', { id: 'x' }))
     await sim.settle((await sim.receive(user)).ack())

@@ -1,9 +1,9 @@
 /**
- * A pause that ends by itself: the key of the pause is on a lease that is never renewed. Consumers of
- * every version follow that key, and no process has to stay alive to delete it.
+ * A pause that ends by itself: the key of the pause is on a lease that is never renewed. So no process
+ * has to stay alive to delete it.
  */
 
-import { compare, type Keyspace, op, type RequestOptions, type Txn } from '../../../client/index.js'
+import { compare, type Keyspace, op, type RequestOptions } from '../../../client/index.js'
 import { hasCode } from '../../core/errors.js'
 import type { QueueKeys } from '../store/keys.js'
 
@@ -19,17 +19,12 @@ export interface QueuePauseOptions extends RequestOptions {
 /** Upper bound on `durationMs`. */
 export const PAUSE_MS_MAX = 365 * 86_400_000
 
-/**
- * Pauses a queue for at least `durationMs`.
- *
- * @param commit commits the pause. Returns whether its conditions have held.
- */
+/** Pauses a queue for at least `durationMs`. */
 export async function pauseFor(
   client: Keyspace,
   keys: QueueKeys,
   durationMs: number,
   options: RequestOptions,
-  commit: (txn: Txn) => Promise<boolean>,
 ): Promise<void> {
   const key = keys.one('live/paused')
   for (;;) {
@@ -38,7 +33,7 @@ export async function pauseFor(
     const lease = await client.lease.grant(Math.ceil(durationMs / 1_000), options)
     const put = op.put(key, `${client.clock.wall() + lease.ttlSeconds * 1_000}`, { lease })
     const txn = client.txn().if(compare(key).modRevision('=', kv?.modRevision ?? 0))
-    if (await commit(txn.then(put))) return
+    if ((await txn.then(put).commit(options)).succeeded) return
     await client.lease.revoke(lease.id, options).catch(() => {})
   }
 }

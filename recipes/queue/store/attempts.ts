@@ -90,7 +90,7 @@ export function prepareForNewValue(record: ItemRecord): ItemRecord {
 /** Describes why an item that no worker has made a dead letter has no attempts left. */
 export function describeExhaustion(record: ItemRecord): Failure {
   const { error } = record
-  // The last attempt failed in a consumer with a higher `attemptsMax`, or of an older version.
+  // The last attempt failed in a consumer with a higher `attemptsMax`.
   if (error !== undefined && findLostAttempt(record) === undefined) return { message: error }
   const earlier = error === undefined ? '' : ` An earlier attempt failed with: ${error}`
   const message = `The worker that held the item crashed or lost its connection.${earlier}`

@@ -9,7 +9,7 @@ import { type StoredItem, toStoredItem } from './stored-item.js'
 /** The value of a worker's key. Every transaction that claims items writes it. */
 export interface WorkerReport {
   readonly owner: string
-  /** The service of its Coordinator, for `conclave services`. Absent before version 0.6. */
+  /** The service of its Coordinator, for `conclave services`. */
   readonly service?: string | undefined
   /** Number of items that the worker can have at a time. */
   readonly slots: number
@@ -24,7 +24,7 @@ export interface WorkerReport {
   readonly term?: number | undefined
   /** It has claimed the offered items up to this number, or found them changed. */
   readonly used?: number | undefined
-  /** Number of claims for an attempt since it joined. Absent for workers of version 0.3. */
+  /** Number of claims for an attempt since it joined. */
   readonly claimed?: number | undefined
   /** Number of attempts that have succeeded and failed since it joined. */
   readonly acked?: number | undefined

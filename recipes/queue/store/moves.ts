@@ -58,7 +58,14 @@ export function createReturnOps(keys: QueueKeys, item: StoredItem, changed: Item
   const key = item.folder === 'group' ? item.key : chooseKey(keys, position, record)
   const ops = createPutOps(keys, key, { id, position }, { ...record, revision })
   if (item.folder === 'held') ops.push(op.delete(keys.in('progress', id)))
+  if (item.folder === 'old') ops.push(...createOldDeletions(keys, id, record))
   return key === item.key ? ops : [...ops, op.delete(item.key)]
+}
+
+/** Deletes what only an item in an old key has: its claim, and the key of a small value. */
+function createOldDeletions(keys: QueueKeys, id: string, record: ItemRecord): Op[] {
+  const ops = [op.delete(keys.in('live/claim', id))]
+  return hasInlineValue(record) ? [...ops, op.delete(keys.in('value', id))] : ops
 }
 
 /** Deletes an item, except for `value/<id>`; see `createDeleteOps` in ../lookup/changes.ts. */
@@ -67,6 +74,7 @@ export function createRecordDeletions(keys: QueueKeys, item: StoredItem): Op[] {
   const ops: Op[] = [op.delete(item.key)]
   if (record.id !== undefined) ops.push(op.delete(keys.in('at', id)))
   if (record.isCancelled) ops.push(op.delete(keys.in('cancelled', id)))
+  if (item.folder === 'old') ops.push(...createOldDeletions(keys, id, record))
   if (record.group !== undefined) ops.push(op.delete(getActiveKey(keys, record.group, id)))
   return ops
 }

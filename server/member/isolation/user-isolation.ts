@@ -14,6 +14,7 @@ import { decodeKey } from '../../mvcc/interval.js'
 import { estimateStoredBytes } from '../../mvcc/key-index.js'
 import type { ClientCall } from '../../state/auth/effects.js'
 import type { StateMachine } from '../../state/machine.js'
+import { hasBacklog } from '../space/backlog-terms.js'
 import type { SpaceAlarm } from '../space/space-alarm.js'
 import type { SpaceManager } from '../space/space-manager.js'
 import { Accounts } from './accounts.js'
@@ -76,7 +77,7 @@ export class UserIsolation {
     const accounts = this.#getAccounts()
     const user = accounts.findUser(username)
     if (user === undefined) {
-      if (!txn?.backlogPrefix.length) this.#options.space.assertRoomFor(call)
+      if (!(txn && hasBacklog(txn))) this.#options.space.assertRoomFor(call)
       return undefined
     }
     if (leaseRevoke && isForeignLease(machine, username, leaseRevoke.ID))

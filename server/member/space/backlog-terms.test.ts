@@ -1,4 +1,4 @@
-/** A member limits a backlog by the terms in the request, and guesses only if there are none. */
+/** A member limits a backlog by the terms in the request. */
 
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { type Keyspace, op } from '../../../client/index.js'
@@ -65,23 +65,18 @@ test.each([
   [100, { versionBytes: 2_000 }, /^no-space/],
   [900, { versions: 3, laterVersions: 1 }, /^added/],
   [900, { versionBytes: 10 }, /^added/],
-  [680, undefined, /^added/],
-  [720, undefined, /^no-space/],
+  [680, {}, /^added/],
+  [720, {}, /^no-space/],
 ])('%i entries with the terms %j in 1 MiB: %s', async (count, terms, outcome) => {
   const client = await start(2 ** 20)
   setLength(count)
   expect(await add(client, 'q/v', terms)).toMatch(outcome)
 })
 
-test.each([
-  ['q/v', 4_000_000],
-  ['q/value/', 450_000],
-])('without terms, %s has the limit of 0.3', async (prefix, count) => {
+test('a transaction without terms is an ordinary write', async () => {
   const client = await start()
-  setLength(count - 1)
-  expect(await add(client, prefix)).toBe('added')
-  setLength(count)
-  expect(await add(client, prefix)).toContain(`the limit is ${count}.`)
+  setLength(5_000_000)
+  expect(await add(client, 'q/v')).toBe('added')
 })
 
 test.each<[string, Partial<BacklogTerms>]>([
@@ -102,7 +97,7 @@ test.each<[string, Partial<BacklogTerms>]>([
   expect(await sim.keys()).toEqual(['q/1'])
 })
 
-test('malformed terms are rejected, but applied if a member of 0.3 has admitted them', async () => {
+test('malformed terms are rejected, but applied once they are in the log', async () => {
   const client = await start()
   const key = Buffer.from('q/')
   const txn = { success: [{ requestPut: { key } }], backlogPrefix: key, backlogTerms: Buffer.of(8) }

@@ -2,7 +2,6 @@
 
 import type { Backlog } from '../../../client/wire/backlog.js'
 import { BacklogTerms, type TxnRequest } from '../../../client/wire/generated/rpc.js'
-import { guessLegacyTerms } from '../../../client/wire/legacy-backlog.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 
 const ENCODED_BYTES_MAX = 1_024
@@ -12,13 +11,17 @@ const VERSION_BYTES_MAX = 65_536
 const PARTS_MAX = 8
 const PART_BYTES_MAX = 64
 
+/** Whether a transaction describes a backlog. Any other is an ordinary write. */
+export function hasBacklog({ backlogPrefix, backlogTerms }: TxnRequest): boolean {
+  return backlogPrefix.length > 0 && backlogTerms.length > 0
+}
+
 /**
- * Returns the backlog of a transaction with a `backlogPrefix`.
+ * Returns the backlog of a transaction that {@link hasBacklog}.
  *
  * @throws {RpcError} `INVALID_ARGUMENT` if the terms are malformed or out of range.
  */
 export function readBacklog({ backlogPrefix: prefix, backlogTerms }: TxnRequest): Backlog {
-  if (backlogTerms.length === 0) return { prefix, terms: guessLegacyTerms(prefix) }
   const terms = decodeTerms(backlogTerms)
   checkRange('keys_max', terms.keysMax, 1, KEYS_MAX)
   checkRange('versions', terms.versions, 1, VERSIONS_MAX)
@@ -31,8 +34,8 @@ export function readBacklog({ backlogPrefix: prefix, backlogTerms }: TxnRequest)
 }
 
 /**
- * The terms are bytes in the request because a member of 0.3 copies them into the log unread. As a
- * nested message, malformed terms would make newer members reject a write that older ones apply.
+ * The terms are bytes in the request, which go into the log unread. As a nested message, malformed
+ * terms would fail when the log entry is decoded.
  */
 function decodeTerms(bytes: Uint8Array): BacklogTerms {
   checkRange('the size in bytes', bytes.length, 1, ENCODED_BYTES_MAX)

@@ -115,7 +115,7 @@ class QueueReplayer {
       else if (key === 'live/paused') this.#isPaused = text !== null
       else if (key.startsWith('value/')) this.#storedValues.set(ending, text ?? undefined)
       else if (key.startsWith('status/worker/')) this.#replayWorker(ending, text !== null)
-      else if (/^(v2|live\/item)\//.test(key) && text !== null) {
+      else if (key.startsWith('v2/') && text !== null) {
         const record: ItemRecord = JSON.parse(text)
         puts.push({ id: record.id ?? ending, key, record })
       }
@@ -224,8 +224,8 @@ class QueueReplayer {
   }
 }
 
-function isReady({ key, record }: ItemState): boolean {
-  return key.startsWith('v2/ready/') || (key.startsWith('live/item/') && !record.delayMs)
+function isReady({ key }: ItemState): boolean {
+  return key.startsWith('v2/ready/')
 }
 
 function isSameClaim(before: ItemRecord, { worker, lastClaim }: ItemRecord): boolean {
