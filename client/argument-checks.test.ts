@@ -208,7 +208,7 @@ describe('the error message names the wrong argument and its value', () => {
       typeof Object.getOwnPropertyDescriptor(of, name)?.value === 'function'
     /** Methods that are internal, or take only options or no arguments at all. */
     const exempt =
-      /\.(constructor|list|sync|alarms|cancelDowngrade|metrics|txn|close|catchUp|bind|addsToBacklog|allowRebase|probe)$/
+      /\.(constructor|list|sync|alarms|cancelDowngrade|metrics|txn|close|catchUp|bind|addsToBacklog|allowRebase|probe|readHistoryAt)$/
     const methods = Object.entries(services).flatMap(([service, object]) => {
       const prototype = Object.getPrototypeOf(object) as object
       return Object.getOwnPropertyNames(prototype)
