@@ -1,5 +1,6 @@
 /** Parts of the client that the recipes share. The package does not export this file. */
 
+export type { EndpointProbe } from './admin/endpoint-probe.js'
 export { isBusy } from './backlog/backlog-calls.js'
 export { applyJitter, type BackoffBounds, computeBackoffMs } from './backoff.js'
 export {

@@ -19,7 +19,9 @@ export interface ProcessScheduler {
  * Timers that expire while the process is paused fire in order when it resumes.
  */
 export class MemberClock implements Clock, ProcessScheduler {
+  /** @internal */
   loop: Clock['loop']
+  /** @internal */
   delays: Clock['delays']
   readonly #clock: Clock
   /** Pending timers on the shared clock. Empty after {@link end}. */

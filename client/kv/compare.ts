@@ -30,6 +30,8 @@ const RESULT_BY_OPERATOR: Readonly<Record<Operator, CompareResult>> = {
 export class Compare {
   /** @internal */
   readonly wire: Init<WireCompare>
+  /** Tells the compiler that no other object will do. It does not exist at run time. */
+  declare readonly '~kind': 'compare'
 
   /** @internal */
   constructor(wire: Init<WireCompare>) {

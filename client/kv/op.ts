@@ -19,6 +19,8 @@ export class Op<out Result extends OpResult = OpResult> {
   readonly wire: Init<RequestOp>
   /** Tells the compiler the type of the result. It does not exist at run time. */
   declare readonly '~result'?: Result
+  /** Tells the compiler that no other object will do. It does not exist at run time. */
+  declare readonly '~kind': 'op'
 
   /** @internal */
   constructor(wire: Init<RequestOp>) {

@@ -30,7 +30,7 @@ import { NamespacedFeeds } from './watch.js'
 /** Parts of a client that its namespaces share. */
 export interface NamespaceDependencies {
   readonly connection: Connection
-  readonly calls: Calls & Pick<Keyspace, 'quotaBytes'>
+  readonly calls: Calls & { readonly quotaBytes?: number | undefined }
   readonly streams: Streams
   readonly lease: LeaseClient
   readonly ttlLeases: TtlLeases

@@ -74,7 +74,7 @@ interface Ending {
  * Events are buffered until they are read. When the buffer is full, the watch is cancelled on the
  * server, and resumed from the next revision once all events have been read.
  */
-export class Watcher implements FeedSink, AsyncIterable<WatchEvent>, AsyncDisposable {
+export class Watcher implements AsyncIterable<WatchEvent>, AsyncDisposable {
   readonly #feed: WatchFeed
   readonly #signal: AbortSignal | undefined
   readonly #clock: Clock

@@ -27,10 +27,7 @@ export interface RecipeBacklog {
  *
  * @param backlog a prefix alone has the {@link BACKLOG_TERMS}.
  */
-export function markBacklog<T extends Pick<Txn, 'addsToBacklog'>>(
-  txn: T,
-  backlog: RecipeBacklog | string,
-): T {
+export function markBacklog<T extends Txn>(txn: T, backlog: RecipeBacklog | string): T {
   const { prefix, terms } =
     typeof backlog === 'string' ? { prefix: backlog, terms: BACKLOG_TERMS } : backlog
   txn.addsToBacklog(prefix, terms)

@@ -92,12 +92,17 @@ export const register = (registry: recipes.Registry) => registerConclaveResolver
     const texts = await Promise.all(files.map((file) => readFile(join(folder, file), 'utf8')))
     expect(files.filter((_, index) => texts[index]!.includes('@internal'))).toEqual([])
 
-    const source = `import { type Coordinator, Queue, type Session } from 'conclave/recipes'
+    const source = `import { compare } from 'conclave'
+import { type Coordinator, Queue, type Session } from 'conclave/recipes'
 export async function use(app: Coordinator, session: Session) {
   // @ts-expect-error
   await app.drain()
   // @ts-expect-error
   session.waitingKeys
+  // @ts-expect-error
+  app.client.txn().if(compare('key'))
+  // @ts-expect-error
+  app.client.txn().then(compare('key').exists())
   // @ts-expect-error
   new Queue(app.client, 'mails', {}, undefined)
 }\n`

@@ -1,10 +1,7 @@
 /** Reads the status and the metrics of one endpoint. */
 
 import type { Client, MemberStatus, RequestOptions } from '../../../client/index.js'
-import { messageOf } from '../../../client/internal.js'
-
-/** The requests to one endpoint. */
-export type EndpointProbe = ReturnType<Client['maintenance']['probe']>
+import { type EndpointProbe, messageOf } from '../../../client/internal.js'
 
 type Sample = Awaited<ReturnType<EndpointProbe['readMetrics']>>[number]
 

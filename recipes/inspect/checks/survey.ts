@@ -5,10 +5,10 @@
  */
 
 import type { Client, MemberStatus, RequestOptions } from '../../../client/index.js'
+import type { EndpointProbe } from '../../../client/internal.js'
 import { isAmong, isLoopback, usesTls } from './addresses.js'
 import { isRefusal, readAuthEnabled } from './auth-state.js'
 import {
-  type EndpointProbe,
   type EndpointReading,
   type Metrics,
   parseMemberId,
