@@ -1,7 +1,6 @@
 /** All fuzz targets. */
 
 import { backupTarget } from './backup-target.js'
-import { certificateTarget } from './certificate-target.js'
 import { cliTarget } from './cli-target.js'
 import { codecTarget } from './codec-target.js'
 import { connectionTarget } from './connection-target.js'
@@ -25,5 +24,4 @@ export const targets: readonly FuzzTarget[] = [
   http2Target,
   peerTarget,
   jsonTarget,
-  certificateTarget,
 ]

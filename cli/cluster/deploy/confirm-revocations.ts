@@ -1,6 +1,6 @@
 /**
- * Asks each member for the revocation list that it uses. An installed file proves nothing: a member
- * of 0.3 reads it too, but accepts other certificates for a revoked key, and keeps open connections.
+ * Asks each member for the revocation list that it uses. An installed file proves nothing: the
+ * member's settings may name another file, or none.
  */
 
 import { parseSamples } from '../../../client/admin/member-metrics.js'
@@ -20,6 +20,6 @@ export async function confirmRevocations(platform: Platform, list: RevocationLis
   })
   if (failed.length > 0)
     throw failure(
-      `the members are ready, but revoked keys may still work on ${formatNames(failed)}, which did not confirm the revocation list. Each needs version 0.4 or newer, and /etc/conclave/crl.pem as ETCD_CLIENT_CRL_FILE and ETCD_PEER_CRL_FILE. Upgrade and restart them one at a time, and run deploy.sh again.`,
+      `the members are ready, but revoked keys may still work on ${formatNames(failed)}, which did not confirm the revocation list. Each needs /etc/conclave/crl.pem as ETCD_CLIENT_CRL_FILE and ETCD_PEER_CRL_FILE. Set both, restart the members one at a time, and run deploy.sh again.`,
     )
 }

@@ -44,22 +44,29 @@ export class Machines implements Platform {
 
   /** Reads and checks the files of all members. @throws {CliError} */
   static async load(context: CliContext, folder: ClusterFolder, shell: Shell): Promise<Machines> {
-    return new Machines(context, folder, shell)
-  }
-
-  private constructor(context: CliContext, folder: ClusterFolder, shell: Shell) {
     const { platform } = folder.info
-    this.#context = context
-    this.#shell = shell
-    this.#isCompose = platform === 'compose'
-    this.members = folder.list('members').map((id) => {
+    const members: MemberSettings[] = []
+    for (const id of folder.list('members')) {
       const path = join(folder.path, 'members', id)
       const read = () => parseSettings(readFileSync(join(path, 'conclave.env'), 'utf8'), platform)
-      return checkMember(id, path, read)
-    })
-    if (this.members.length === 0)
+      members.push(await checkMember(id, path, read))
+    }
+    if (members.length === 0)
       throw failure(`${folder.path} has no members: add one with "conclave init --add"`)
-    checkPeers(this.members)
+    await checkPeers(members)
+    return new Machines(context, shell, members, platform === 'compose')
+  }
+
+  private constructor(
+    context: CliContext,
+    shell: Shell,
+    members: MemberSettings[],
+    isCompose: boolean,
+  ) {
+    this.#context = context
+    this.#shell = shell
+    this.#isCompose = isCompose
+    this.members = members
   }
 
   get backupProblem(): string | undefined {

@@ -5,21 +5,22 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAddress } from '../../../client/host/grpc/address.js'
 import { silentLog } from '../../../client/host/log.js'
-import { type Authorities, parseAuthorities } from '../../../client/host/tls/x509/authorities.js'
-import { parseCertificate } from '../../../client/host/tls/x509/certificate.js'
-import { type Chain, checkLeaf, findChain } from '../../../client/host/tls/x509/chain.js'
-import { coversHost } from '../../../client/host/tls/x509/names.js'
+import type { TlsContext } from '../../../client/host/tls/context.js'
+import { coversHost } from '../../../client/host/tls/names.js'
+import { messageOf } from '../../../client/thrown-value.js'
 import type { MemberConfig } from '../../../server/config/config.js'
 import { CertificateRules } from '../../../server/host/tls/certificate-rules.js'
 import type { TlsConfig } from '../../../server/host/tls/config.js'
+import { createTlsContext } from '../../../server/host/tls/context.js'
 import {
   readCertificates,
   readKeyPair,
   readTlsFile,
   type TlsFile,
 } from '../../../server/host/tls/files.js'
+import { verifyInMemory } from '../../../server/host/tls/memory-handshake.js'
 import { parsePem } from '../../../server/host/tls/pem.js'
-import { parseRevokedSerials } from '../../../server/host/tls/revocation-list.js'
+import { parseRevokedSerials } from '../../../server/host/tls/revocation-file.js'
 import { failure } from './shell.js'
 
 /** Matches the path of a file that comes from a member's folder, and captures its name. */
@@ -27,9 +28,9 @@ export const INSTALLED_FILE = /^\/etc\/conclave\/((?:ca|cert|key|crl)\.pem)$/
 
 /** A member's side of a handshake between peers. */
 export interface PeerCertificates {
-  readonly sent: Chain
-  /** @throws {Error} if the member would refuse a peer that sends these certificates. */
-  verify(sent: Chain): void
+  readonly context: TlsContext
+  /** @throws {Error} if the member would refuse the certificate in a peer's context. */
+  verify(other: TlsContext): Promise<void>
 }
 
 /**
@@ -38,11 +39,11 @@ export interface PeerCertificates {
  * @returns undefined if the member uses other files for its peers.
  * @throws {Error} with the reason.
  */
-export function checkCertificates(
+export async function checkCertificates(
   folder: string,
   config: MemberConfig,
   tls: TlsConfig,
-): PeerCertificates | undefined {
+): Promise<PeerCertificates | undefined> {
   let peer: PeerCertificates | undefined
   // Other files exist only on the member's machine.
   const inFolder = (file: TlsFile | undefined): TlsFile | undefined => {
@@ -57,28 +58,30 @@ export function checkCertificates(
     const files = [side.keyPair?.cert, side.keyPair?.key, side.ca, side.crl]
     const [cert, key, ca, crl] = files.map(inFolder)
     if (crl) readTlsFile(crl, assertPem)
-    const rules = new CertificateRules({ ...side, crl }, silentLog)
-    const authorities = ca && parseAuthorities(readCertificates(ca))
+    const rules = await CertificateRules.load({ ...side, crl }, silentLog)
+    const authorities = ca && readCertificates(ca)
     if (!cert || !key) continue
-    readKeyPair({ cert, key })
-    readTlsFile(cert, (bytes) => {
-      const sent = parseChain(bytes)
-      const isPeer = side === tls.peer
-      checkLeaf(sent[0], 'serverAuth', Date.now())
-      checkHosts(sent, isPeer ? config.initialAdvertisePeerUrls : config.advertiseClientUrls)
-      if (!isPeer || !authorities) return
-      if (!side.outgoingKeyPair) checkLeaf(sent[0], 'clientAuth', Date.now())
-      peer = { sent, verify: (other) => verifyPeer(other, authorities, rules) }
-      peer.verify(sent)
-    })
+    const keyPair = readKeyPair({ cert, key })
+    const isPeer = side === tls.peer
+    try {
+      checkHosts(
+        keyPair.cert,
+        isPeer ? config.initialAdvertisePeerUrls : config.advertiseClientUrls,
+      )
+      // Where the authorities of the other side are not known, the certificate vouches for itself.
+      const clientCa = (isPeer && authorities) || keyPair.cert
+      const context = createTlsContext({ ...keyPair, clientCa })
+      await verifyInMemory(context, 'server', context)
+      if (!isPeer || !authorities) continue
+      if (!side.outgoingKeyPair) await verifyInMemory(context, 'client', context)
+      const admit = rules.admit.bind(rules)
+      peer = { context, verify: (other) => verifyInMemory(other, 'server', context, admit) }
+      await peer.verify(context)
+    } catch (cause) {
+      throw new Error(`\`${cert.option}\`: cannot use ${cert.path}: ${messageOf(cause)}`, { cause })
+    }
   }
   return peer
-}
-
-function verifyPeer(sent: Chain, authorities: Authorities, rules: CertificateRules): void {
-  const chain = findChain(sent, authorities, 'serverAuth', Date.now())
-  const commonName = [new X509Certificate(sent[0].der).toLegacyObject().subject?.CN].flat().at(-1)
-  rules.admit({ chain, commonName, listSent: () => sent })
 }
 
 /**
@@ -110,16 +113,9 @@ function assertPem(bytes: Buffer): void {
   if (parsePem(bytes).length === 0) throw new Error('it is not a complete PEM file')
 }
 
-function parseChain(bytes: Buffer): Chain {
-  const [leaf, ...issuers] = parsePem(bytes).flatMap(({ label, der }) =>
-    label === 'CERTIFICATE' ? parseCertificate(der) : [],
-  )
-  return [leaf!, ...issuers]
-}
-
-function checkHosts([leaf]: Chain, urls: readonly string[]): void {
+function checkHosts(cert: string, urls: readonly string[]): void {
   const hosts = urls.filter((url) => /^https:/i.test(url)).map((url) => parseAddress(url).host)
-  if (hosts.length > 0 && !hosts.some((host) => coversHost(leaf.names, host)))
+  if (hosts.length > 0 && !hosts.some((host) => coversHost(new X509Certificate(cert), host)))
     throw new Error(
       `the certificate is not valid for ${hosts.join(' or ')}, which the member advertises`,
     )

@@ -17,11 +17,11 @@ export function isMemberFolder(path: string): boolean {
 }
 
 /** Makes the checks of a deployment that concern one member. @throws {CliError} */
-export function checkMemberFolder(context: CliContext, path: string): void {
+export async function checkMemberFolder(context: CliContext, path: string): Promise<void> {
   const read = (name: string) => readFileSync(join(path, name), 'utf8')
   if (existsSync(join(path, INSTALLED_LIST))) assertKeepsRevocations(path, read(INSTALLED_LIST))
   const platform = existsSync(join(path, 'compose.yaml')) ? 'compose' : 'systemd'
-  const member = checkMember('', path, () => parseSettings(read('conclave.env'), platform))
+  const member = await checkMember('', path, () => parseSettings(read('conclave.env'), platform))
   const missing = listOtherFiles(member.variables).find((file) => !existsSync(file))
   if (missing !== undefined)
     throw failure(`conclave.env names ${missing}, which the member cannot find on this machine`)

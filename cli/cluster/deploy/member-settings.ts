@@ -30,7 +30,11 @@ export interface MemberSettings {
 }
 
 /** Checks a member's variables, and the certificates in its folder. @throws {CliError} */
-export function checkMember(id: string, path: string, read: () => Variables): MemberSettings {
+export async function checkMember(
+  id: string,
+  path: string,
+  read: () => Variables,
+): Promise<MemberSettings> {
   try {
     const variables = read()
     const command = parseServerCommand([], { ...DEFAULTS, ...variables })
@@ -44,7 +48,7 @@ export function checkMember(id: string, path: string, read: () => Variables): Me
       if (!/^(\/|$)/.test(config[name]))
         throw new Error(`\`${name}\` must be an absolute path, not ${config[name]}`)
     if (config.initialClusterState === 'new' && options.initialCluster) checkInitialCluster(config)
-    const peer = checkCertificates(path, config, resolveTlsConfig(options, config))
+    const peer = await checkCertificates(path, config, resolveTlsConfig(options, config))
     return {
       id,
       path,
@@ -84,14 +88,14 @@ function warnAboutPaths(variables: Variables, config: MemberConfig): string[] {
 }
 
 /** Checks that members have different names, and accept each other. @throws {CliError} */
-export function checkPeers(members: readonly MemberSettings[]): void {
+export async function checkPeers(members: readonly MemberSettings[]): Promise<void> {
   const names = members.map(({ config }) => config.name)
   if (new Set(names).size < names.length)
     throw failure(`each member needs its own ETCD_NAME, but they have ${names.join(', ')}`)
   for (const { id, peer } of members)
     for (const other of members)
       try {
-        if (other.peer) peer?.verify(other.peer.sent)
+        if (other.peer) await peer?.verify(other.peer.context)
       } catch (error) {
         throw failure(
           `${id} would refuse the certificate of ${other.id}: ${messageOf(error)}. Take the files of both from the same copy of the folder.`,

@@ -30,7 +30,7 @@ export function checkOwnCertificates(tls: TlsSettings | undefined, nowMs: number
     own !== undefined &&
     'subject' in other &&
     other.problem.includes('connected client') &&
-    other.subject === readHolderName(own) &&
+    other.subject === readHolderName(own.x509) &&
     other.detail === findings[0]?.detail
   return { findings, isRepeated, hasExpired: own !== undefined && own.notAfterMs < nowMs }
 }

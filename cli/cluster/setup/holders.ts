@@ -7,7 +7,6 @@ import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { unescape as unescapeName } from 'node:querystring'
-import { parseCertificate } from '../../../client/host/tls/x509/certificate.js'
 import { readCertificates } from '../../../server/host/tls/files.js'
 import { type CertificateId, toCertificateId } from '../../../server/host/tls/revocation-list.js'
 import { badArguments } from '../../core/cli-error.js'
@@ -74,5 +73,5 @@ export function findCertificate(folder: ClusterFolder, holder: string): string |
 
 /** Returns the values by which a revocation list names a certificate in PEM format. */
 export function readId(cert: string): CertificateId {
-  return toCertificateId(parseCertificate(new X509Certificate(cert).raw))
+  return toCertificateId(new X509Certificate(cert))
 }

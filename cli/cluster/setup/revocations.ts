@@ -8,9 +8,9 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { issueRevocationList } from '../../../server/host/tls/certificate-issuer.js'
 import { readTlsFile, TLS_FILE_BYTES_MAX } from '../../../server/host/tls/files.js'
+import { parseRevokedSerials } from '../../../server/host/tls/revocation-file.js'
 import {
   type CertificateId,
-  parseRevokedSerials,
   RevocationList,
   SERIAL_DIGITS,
 } from '../../../server/host/tls/revocation-list.js'

@@ -1,14 +1,14 @@
 /** Opens TLS connections to servers, and verifies the servers before any data is sent. */
 
 import { isIP, type Socket } from 'node:net'
-import { checkServerIdentity, connect, type TLSSocket } from 'node:tls'
+import { connect, type TLSSocket } from 'node:tls'
 import { secureContextOptions } from '../environment-node.js'
 import type { TlsOptions } from '../transport.js'
+import { coversByCommonName } from './common-name.js'
 import { createVerifyingContext, type TlsContext } from './context.js'
+import { coversHost, describeHosts } from './names.js'
 import type { PemPaths } from './renewal.js'
 import { type VerifiedCertificate, verifyCertificate } from './verify.js'
-import { findForbiddenName } from './x509/name-constraints.js'
-import { coversHost, describeHosts, readNames } from './x509/names.js'
 
 /** TLS options, with what a client adds to those of the program. */
 export interface ClientTls extends TlsOptions, Pick<TlsTarget, 'onCommonName'> {
@@ -26,7 +26,7 @@ export interface TlsTarget {
   /** Whether to accept any certificate. Default false. */
   readonly insecureSkipVerify?: boolean | undefined
   /** Further rules for a trusted certificate. Throws to refuse it. */
-  readonly check?: (certificate: VerifiedCertificate, socket: Socket) => void
+  readonly check?: (certificate: VerifiedCertificate, socket: TLSSocket) => void
   /** If set, a certificate without alternative names may have the host as its common name. */
   readonly onCommonName?: ((host: string) => void) | undefined
   /** Protocols to offer (ALPN). Default: HTTP/2 only. */
@@ -72,10 +72,11 @@ export function connectTls(socket: Socket, target: TlsTarget, onVerified?: () =>
     // The server name of a TLS handshake (SNI) must not be an IP address.
     servername: isIP(name) === 0 ? name : '',
     ALPNProtocols: [...protocols],
-    // `verifyServer` replaces both of Node's checks.
+    // `verifyServer` acts on OpenSSL's verdict, and checks the host.
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   })
+  skipIssuerLookup(secured)
   socket.on('error', (error) => secured.destroy(error))
   secured.cork()
   secured.once('secureConnect', () => {
@@ -91,25 +92,23 @@ export function connectTls(socket: Socket, target: TlsTarget, onVerified?: () =>
   return secured
 }
 
-function verifyServer(socket: TLSSocket, context: TlsContext, target: TlsTarget): void {
-  const { name, check, onCommonName } = target
-  const certificate = verifyCertificate(socket, context, 'serverAuth', socket.authorized)
-  check?.(certificate, socket)
-  const { names } = certificate.chain[0]
-  if (coversHost(names, name)) return
-  if (onCommonName === undefined || !coversByCommonName(certificate, name))
-    throw new Error(
-      `the server's certificate is valid for ${describeHosts(names)}, not ${name}: add the host to its subject alternative names`,
-    )
-  onCommonName(name)
+/**
+ * Keeps Node from looking up the issuers of a server's certificate after the handshake. That lookup
+ * never returns if two trusted authorities have signed each other.
+ */
+export function skipIssuerLookup(socket: TLSSocket): void {
+  socket.getPeerCertificate = socket.getPeerCertificate.bind(socket, false) as never
 }
 
-/** Whether a certificate without alternative names is valid for a host, by the rules of Node. */
-function coversByCommonName({ chain, commonName }: VerifiedCertificate, host: string): boolean {
-  const [leaf, ...authorities] = chain
-  if (leaf.names !== undefined) return false
-  if (checkServerIdentity(host, { subject: { CN: commonName } } as never) !== undefined)
-    return false
-  const names = { ...readNames([]), hosts: [host.toLowerCase().replace(/\.$/, '')] }
-  return findForbiddenName([{ ...leaf, names }, ...authorities]) === undefined
+function verifyServer(socket: TLSSocket, context: TlsContext, target: TlsTarget): void {
+  const { name, check, onCommonName } = target
+  const certificate = verifyCertificate(socket, context)
+  check?.(certificate, socket)
+  const { leaf } = certificate
+  if (coversHost(leaf, name)) return
+  if (onCommonName === undefined || !coversByCommonName(certificate, name))
+    throw new Error(
+      `the server's certificate is valid for ${describeHosts(leaf)}, not ${name}: add the host to its subject alternative names`,
+    )
+  onCommonName(name)
 }

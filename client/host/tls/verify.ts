@@ -1,106 +1,66 @@
-/**
- * Verifies the certificate of the other side of a TLS connection. OpenSSL has only proved that the
- * other side holds its key: Node's verdict follows other rules than etcd's, and names only one of
- * several errors.
- */
+/** Reads OpenSSL's verdict on the certificate of the other side of a TLS connection. */
 
+import { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 import type { TlsContext } from './context.js'
-import { getDefaultAuthorities } from './x509/authorities.js'
-import { type Certificate, parseCertificate } from './x509/certificate.js'
-import {
-  type Chain,
-  checkLeaf,
-  findChain,
-  type Purpose,
-  UnknownAuthorityError,
-} from './x509/chain.js'
 
 /** A certificate that a trusted authority has issued. */
 export interface VerifiedCertificate {
-  readonly chain: Chain
+  readonly leaf: X509Certificate
   /** The common name (CN). Of several, the last one counts, as in etcd. */
   readonly commonName: string | undefined
-  /** Returns the certificates that the other side has sent. Leaks memory before Node 24. */
-  readonly listSent: () => Chain
+  /** The context whose authorities have accepted the certificate. */
+  readonly context: TlsContext
 }
 
-/**
- * Before Node 24, listing the sent certificates never frees them. Connections that are then refused
- * may leak this much in total. After that, only the chain that OpenSSL links is tried.
- */
-const LEAKED_BYTES_MAX = 32 * 2 ** 20
-/** Memory of a parsed certificate in OpenSSL, besides two copies of its encoding. */
-const CERTIFICATE_OVERHEAD_BYTES = 4096
+/** Node sets `authorized` from this method, but only on the sockets of its own clients and servers. */
+interface VerifyingSocket extends TLSSocket {
+  readonly ssl?: { verifyError?(): NodeJS.ErrnoException | string | null } | null
+}
 
-let leakedBytes = 0
+/** What an operator can do, by OpenSSL's code. */
+const ADVICE: readonly (readonly [RegExp, string])[] = [
+  [
+    /ISSUER_CERT|LEAF_SIGNATURE|SELF_SIGNED/,
+    'it is signed by an unknown authority, so check the CA file and the intermediate certificates',
+  ],
+  [/SIGNATURE_FAILURE/, 'if two authorities have one name, certificates need key identifiers'],
+  [/HAS_EXPIRED/, 'renew it, or the certificate of its authority'],
+  [/NOT_YET_VALID/, 'check the clocks'],
+  [
+    /INVALID_PURPOSE|INVALID_CA/,
+    'it needs the key usage digitalSignature, and the extended key usage serverAuth on a server or clientAuth on a client. Its authorities need CA:TRUE and keyCertSign',
+  ],
+]
 
 /**
- * Verifies the dates, purpose and authority of the other side's certificate, but not its names.
+ * Returns the other side's certificate if OpenSSL has accepted its chain, dates and purpose. Does
+ * not check its names.
  *
- * @param isTrustedByNode Node's verdict. It counts only without configured authorities, for those
- *   that Node trusts but cannot list.
  * @throws {Error} with the reason. Its message contains the word "certificate".
  */
 export function verifyCertificate(
-  socket: TLSSocket,
-  { authorities }: TlsContext,
-  purpose: Purpose,
-  isTrustedByNode: boolean,
+  socket: VerifyingSocket,
+  context: TlsContext,
 ): VerifiedCertificate {
-  const nowMs = Date.now()
-  const { ders, commonName } = readLinked(socket)
-  const linked = parseChain(ders)
-  checkLeaf(linked[0], purpose, nowMs)
-  let sent: Buffer[] | undefined
-  const listSent = () => {
-    sent ??= readSent(socket)
-    return parseChain([linked[0].der, ...sent])
-  }
-  const verify = (candidates: Chain) => {
-    const chain = findChain(candidates, authorities ?? getDefaultAuthorities(), purpose, nowMs)
-    return { chain, commonName, listSent }
-  }
-  try {
-    return verify(linked)
-  } catch (error) {
-    if (authorities === undefined && isTrustedByNode && error instanceof UnknownAuthorityError)
-      return { chain: linked, commonName, listSent }
-    if (leakedBytes > LEAKED_BYTES_MAX) throw error
-  }
-  try {
-    return verify(listSent())
-  } catch (error) {
-    // The versions that leak the certificates also remove them from the socket.
-    if (socket.getPeerX509Certificate()?.issuerCertificate === undefined)
-      for (const { length } of sent ?? []) leakedBytes += CERTIFICATE_OVERHEAD_BYTES + 2 * length
-    throw error
-  }
+  // The verdict of a resumed session is that of an earlier handshake.
+  if (socket.isSessionReused()) throw new Error('a resumed session proves no certificate')
+  const { raw, subject } = socket.getPeerCertificate() ?? {}
+  if (!raw) throw new Error('the other side has sent no certificate')
+  const error = socket.authorized ? null : socket.ssl?.verifyError?.()
+  if (error !== null) throw new Error(explainRefusal(error))
+  const leaf = new X509Certificate(raw)
+  // RFC 5280 forbids them, and a revocation list would name them in another form.
+  if (leaf.serialNumber.startsWith('-'))
+    throw new Error('the certificate has a negative serial number: issue it again')
+  return { leaf, commonName: [subject?.CN].flat().at(-1) || undefined, context }
 }
 
-/** Returns the leaf, and for each certificate the first that OpenSSL takes for its issuer. */
-function readLinked(socket: TLSSocket) {
-  const leaf = socket.getPeerCertificate(true)
-  if (!leaf?.raw) throw new Error('the other side has sent no certificate')
-  const linked = new Set([leaf])
-  for (const { issuerCertificate } of linked) if (issuerCertificate) linked.add(issuerCertificate)
-  const commonName = [leaf.subject?.CN].flat().at(-1) || undefined
-  // On Deno, `raw` is a plain Uint8Array.
-  return { ders: [...linked].map(({ raw }) => Buffer.from(raw)), commonName }
-}
-
-/** Returns all certificates that came after the leaf. */
-function readSent(socket: TLSSocket): Buffer[] {
-  const ders: Buffer[] = []
-  let next = socket.getPeerX509Certificate()?.issuerCertificate
-  for (; next !== undefined; next = next.issuerCertificate) ders.push(Buffer.from(next.raw))
-  return ders
-}
-
-function parseChain(ders: readonly Buffer[]): Chain {
-  try {
-    return ders.map(parseCertificate) as [Certificate, ...Certificate[]]
-  } catch (error) {
-    throw new Error(`cannot read the certificate: ${(error as Error).message}`, { cause: error })
-  }
+/** @param error on Deno a code, which is empty even for some clients that are not valid. */
+function explainRefusal(error: NodeJS.ErrnoException | string | undefined): string {
+  if (!error) return 'this runtime cannot verify the certificate: run the program on Node'
+  const { code = '', message } = typeof error === 'string' ? { code: error, message: error } : error
+  const [, advice = "check it with 'openssl verify'"] = ADVICE.find(([is]) => is.test(code)) ?? []
+  // Node appends advice about its own flags.
+  return `the certificate was refused (${message.replace(/;.*/, '')}): ${advice}`
 }

@@ -44,8 +44,7 @@ export function* checkRevocations({ members }: Survey): Iterable<Finding> {
       subject: member.name,
       problem: 'may accept revoked keys',
       detail: `It reports a shorter revocation list than ${ahead.name}, or none.`,
-      remedy:
-        'Upgrade it if it is older than 0.4. Then run deploy.sh, or give it the same --client-crl-file and --peer-crl-file.',
+      remedy: 'Run deploy.sh, or give it the same --client-crl-file and --peer-crl-file.',
     }
   }
 }

@@ -1,6 +1,6 @@
 /** Interface for listening on an address. */
 
-import type { Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
 import type { ServiceTable } from '../../../client/host/calls/service.js'
 import type { TlsContext } from '../../../client/host/tls/context.js'
 import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
@@ -35,7 +35,7 @@ export interface ListenTlsOptions {
    */
   readonly verifyClient?: (
     certificate: VerifiedCertificate,
-    socket: Socket,
+    socket: TLSSocket,
   ) => Promise<string | undefined>
 }
 

@@ -3,45 +3,44 @@
  * connection if it is revoked later.
  */
 
-import type { Socket } from 'node:net'
+import type { X509Certificate } from 'node:crypto'
+import type { TLSSocket } from 'node:tls'
 import type { Log } from '../../../client/host/log.js'
 import { cacheUntilChanged } from '../../../client/host/tls/file-cache.js'
+import { coversHost } from '../../../client/host/tls/names.js'
 import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
-import type { Certificate } from '../../../client/host/tls/x509/certificate.js'
-import { coversHost } from '../../../client/host/tls/x509/names.js'
 import { RepeatedWarning } from '../log/repeated-warning.js'
 import type { TlsSideConfig } from './config.js'
 import { readTlsFile } from './files.js'
-import {
-  type CertificateId,
-  parseRevokedSerials,
-  RevocationList,
-  toCertificateId,
-} from './revocation-list.js'
+import { type CertificateId, RevocationList, toCertificateId } from './revocation-list.js'
+import { findRevokedIssuer } from './sent-certificates.js'
 
 /** While connections are open, the file of the list is checked for changes at this interval. */
 const POLL_INTERVAL_MS = 1_000
-
-type Presented = VerifiedCertificate & { readonly id: CertificateId }
 
 /** The rules for the certificates of either clients or peers. */
 export class CertificateRules {
   readonly #config: TlsSideConfig
   readonly #getList: (() => RevocationList) | undefined
-  readonly #connections = new Map<Socket, Presented>()
+  readonly #connections = new Map<TLSSocket, VerifiedCertificate>()
   readonly #closings: RepeatedWarning
   /** The list against which the open connections were last checked. */
   #enforced: RevocationList | undefined
   #poll: NodeJS.Timeout | undefined
 
-  /** @throws {ConfigError} if the revocation list is invalid. */
-  constructor(config: TlsSideConfig, log: Log) {
+  /** Creates the rules of one side. @throws {ConfigError} if the revocation list is invalid. */
+  static async load(config: TlsSideConfig, log: Log): Promise<CertificateRules> {
     const { crl } = config
+    if (crl === undefined) return new CertificateRules(config, log)
+    const { parseRevokedSerials } = await import('./revocation-file.js')
+    const read = () => new RevocationList(readTlsFile(crl, parseRevokedSerials))
+    return new CertificateRules(config, log, cacheUntilChanged([crl], read))
+  }
+
+  private constructor(config: TlsSideConfig, log: Log, getList?: () => RevocationList) {
     this.#config = config
     this.#closings = new RepeatedWarning(log, 'closed a connection whose certificate is revoked')
-    this.#getList =
-      crl &&
-      cacheUntilChanged([crl], () => new RevocationList(readTlsFile(crl, parseRevokedSerials)))
+    this.#getList = getList
     this.#getList?.()
   }
 
@@ -50,17 +49,16 @@ export class CertificateRules {
    *
    * @throws {Error} if it is not allowed or is revoked, or the revocation list is unreadable.
    */
-  admit(certificate: VerifiedCertificate, socket?: Socket): void {
+  admit(certificate: VerifiedCertificate, socket: TLSSocket): void {
     this.#checkNames(certificate)
-    const presented = { ...certificate, id: toCertificateId(certificate.chain[0]) }
-    const revoked = this.#getList && findRevoked(presented, this.#getList())
-    if (revoked !== undefined) throw new Error(`certificate serial ${revoked.serial} revoked`)
-    if (socket?.destroyed === false) this.#track(socket, presented)
+    const serial = this.#getList && findRevoked(certificate, socket, this.#getList())
+    if (serial !== undefined) throw new Error(`certificate serial ${serial} revoked`)
+    if (!socket.destroyed) this.#track(socket, certificate)
   }
 
   /** Returns the certificate of each open connection. */
-  *listConnected(): Iterable<Certificate> {
-    for (const { chain } of this.#connections.values()) yield chain[0]
+  *listConnected(): Iterable<X509Certificate> {
+    for (const { leaf } of this.#connections.values()) yield leaf
   }
 
   /**
@@ -80,29 +78,29 @@ export class CertificateRules {
 
   #closeRevoked(list: RevocationList): void {
     this.#enforced = list
-    for (const [socket, presented] of this.#connections) {
-      const revoked = socket.destroyed ? undefined : findRevoked(presented, list)
-      if (revoked === undefined) continue
-      this.#closings.report({ peer: socket.remoteAddress, serial: revoked.serial })
+    for (const [socket, certificate] of this.#connections) {
+      const serial = socket.destroyed ? undefined : findRevoked(certificate, socket, list)
+      if (serial === undefined) continue
+      this.#closings.report({ peer: socket.remoteAddress, serial })
       socket.destroy()
     }
   }
 
-  #checkNames({ chain, commonName = '' }: VerifiedCertificate): void {
+  #checkNames({ leaf, commonName = '' }: VerifiedCertificate): void {
     const { allowedCommonNames: names, allowedHosts: hosts } = this.#config
     const failure = 'client certificate authentication failed'
     if (names.length > 0 && !names.includes(commonName))
       throw new Error(
         `${failure}: the common name ${JSON.stringify(commonName)} is not one of ${names.join(', ')}`,
       )
-    if (hosts.length > 0 && !hosts.some((host) => coversHost(chain[0].names, host)))
+    if (hosts.length > 0 && !hosts.some((host) => coversHost(leaf, host)))
       throw new Error(`${failure}: the certificate is not valid for any of ${hosts.join(', ')}`)
   }
 
-  #track(socket: Socket, presented: Presented): void {
+  #track(socket: TLSSocket, certificate: VerifiedCertificate): void {
     if (this.#getList !== undefined && this.#connections.size === 0)
       this.#poll = setInterval(() => this.enforceList(), POLL_INTERVAL_MS).unref()
-    this.#connections.set(socket, presented)
+    this.#connections.set(socket, certificate)
     socket.once('close', () => {
       this.#connections.delete(socket)
       if (this.#connections.size === 0) clearInterval(this.#poll)
@@ -110,18 +108,16 @@ export class CertificateRules {
   }
 }
 
+/** Exporting a key takes too long to repeat it for all connections when the list changes. */
+const ids = new WeakMap<VerifiedCertificate, CertificateId>()
+
+/** Returns the serial number of a connection's revoked certificate, if it has one. */
 function findRevoked(
-  { id, chain, listSent }: Presented,
+  certificate: VerifiedCertificate,
+  socket: TLSSocket,
   list: RevocationList,
-): Certificate | undefined {
-  if (list.revokes(id)) return chain[0]
-  const isListed = ({ serial }: Certificate) => list.serials.has(serial)
-  const listed = chain.find(isListed)
-  try {
-    // As in etcd, an authority that was not sent does not count: its serial may be that of a leaf.
-    return listed && listSent().find(isListed)
-  } catch {
-    // One of the sent certificates is damaged.
-    return listed
-  }
+): string | undefined {
+  const id = ids.get(certificate) ?? toCertificateId(certificate.leaf)
+  ids.set(certificate, id)
+  return list.revokes(id) ? id.serial : findRevokedIssuer(certificate, socket, list.serials)
 }

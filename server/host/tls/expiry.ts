@@ -1,11 +1,19 @@
 /** Finds out when certificates expire, for a member's metrics and for `conclave doctor`. */
 
-import { parseAuthorities } from '../../../client/host/tls/x509/authorities.js'
-import type { Certificate } from '../../../client/host/tls/x509/certificate.js'
+import { X509Certificate } from 'node:crypto'
+import { splitCertificates } from '../../../client/host/tls/context.js'
 import type { MemberConfig } from '../../config/config.js'
 
 /** The period in which a certificate is valid, in milliseconds since 1970. */
-export type Validity = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>
+export interface Validity {
+  readonly notBeforeMs: number
+  readonly notAfterMs: number
+}
+
+/** A certificate with its dates. */
+export interface DatedCertificate extends Validity {
+  readonly x509: X509Certificate
+}
 
 /** A certificate chain and trusted authorities, in PEM format. */
 export interface CertificateTexts {
@@ -19,6 +27,9 @@ export type CertificateUse = 'client' | 'peer' | 'peer-client'
 /** For each member, functions that return what a new connection would use. */
 const inUse = new WeakMap<object, Map<CertificateUse, () => CertificateTexts>>()
 
+/** Parsing a large CA file takes too long to repeat it for each request of the metrics. */
+const parsed = new WeakMap<CertificateTexts, ReturnType<typeof readValidities>>()
+
 /** Adds certificates to the result of {@link listValidities}. @param member its {@link MemberConfig}. */
 export function trackCertificates(
   member: object,
@@ -31,7 +42,9 @@ export function trackCertificates(
 /** Lists the certificates that a member uses now. The kind of an authority ends with `-ca`. */
 export function listValidities(member: MemberConfig): [kind: string, Validity][] {
   return [...(inUse.get(member) ?? [])].flatMap(([use, getCurrent]) => {
-    const { own, authority } = readValidities(getCurrent())
+    const texts = getCurrent()
+    if (!parsed.has(texts)) parsed.set(texts, readValidities(texts))
+    const { own, authority } = parsed.get(texts)!
     const found: [string, Validity][] = own ? [[use, own]] : []
     // Both directions between peers share one CA file.
     return authority && use !== 'peer-client' ? [...found, [`${use}-ca`, authority]] : found
@@ -44,26 +57,40 @@ export function listValidities(member: MemberConfig): [kind: string, Validity][]
  * hold expired authorities that are not in use.
  */
 export function readValidities({ cert = '', clientCa = '' }: CertificateTexts): {
-  own: Certificate | undefined
+  own: DatedCertificate | undefined
   authority: Validity | undefined
 } {
-  const chain = [...parseAuthorities(cert).values()].flat()
-  const authorities = parseAuthorities(clientCa)
-  const names = new Set(chain.map(({ issuer }) => issuer))
-  const issuers: Certificate[] = []
+  const chain = parseByExpiry(cert)
+  const authorities = parseByExpiry(clientCa)
+  const names = new Set(chain.map(({ x509 }) => x509.issuer))
+  const issuers: DatedCertificate[] = []
   for (const name of names) {
-    const newest = sortByExpiry(authorities.get(name) ?? []).at(-1)
+    const newest = authorities.findLast(({ x509 }) => x509.subject === name)
     if (newest === undefined) continue
     issuers.push(newest)
-    names.add(newest.issuer)
+    names.add(newest.x509.issuer)
   }
-  return {
-    own: sortByExpiry(chain)[0],
-    authority: sortByExpiry(issuers)[0] ?? sortByExpiry([...authorities.values()].flat()).at(-1),
-  }
+  return { own: chain[0], authority: sortByExpiry(issuers)[0] ?? authorities.at(-1) }
+}
+
+/** Reads the dates of a certificate. */
+export function toDated(x509: X509Certificate): DatedCertificate {
+  return { x509, notBeforeMs: Date.parse(x509.validFrom), notAfterMs: Date.parse(x509.validTo) }
 }
 
 /** Returns the certificates in the order in which they expire. */
-export function sortByExpiry(certificates: readonly Certificate[]): Certificate[] {
+export function sortByExpiry(certificates: readonly DatedCertificate[]): DatedCertificate[] {
   return [...certificates].sort((a, b) => a.notAfterMs - b.notAfterMs)
+}
+
+/** Parses a PEM text, and sorts it by expiry. Skips damaged certificates, as connections do. */
+export function parseByExpiry(pem: string | Uint8Array): DatedCertificate[] {
+  const certificates = splitCertificates(pem).flatMap((text) => {
+    try {
+      return toDated(new X509Certificate(text))
+    } catch {
+      return []
+    }
+  })
+  return sortByExpiry(certificates)
 }

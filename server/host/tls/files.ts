@@ -76,6 +76,6 @@ export function readKeyPair(files: KeyPairFiles): KeyPair {
 }
 
 /** Whether the first certificate of a chain has expired. */
-export function hasExpired({ cert }: KeyPair): boolean {
+export function hasExpired({ cert }: { readonly cert: string | Uint8Array }): boolean {
   return Date.parse(new X509Certificate(cert).validTo) < Date.now()
 }

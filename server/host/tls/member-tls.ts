@@ -2,6 +2,7 @@
 
 import { join } from 'node:path'
 import { parseAddress } from '../../../client/host/grpc/address.js'
+import { IS_NODE } from '../../../client/host/runtime/is-node.js'
 import type { TlsTarget } from '../../../client/host/tls/connect.js'
 import type { MemberConfig } from '../../config/config.js'
 import { isTlsUrl, type ListenUrls, listClientSideUrls } from '../../config/urls.js'
@@ -12,7 +13,8 @@ import type { TlsConfig, TlsSide } from './config.js'
 import { trackRules } from './connection-report.js'
 import { createTlsContext, type MemberTlsContext } from './context.js'
 import { trackCertificates } from './expiry.js'
-import { readKeyPair } from './files.js'
+import { hasExpired, readKeyPair, type TlsFile } from './files.js'
+import { verifyInMemory } from './memory-handshake.js'
 import { checkPeerAddress } from './peer-address.js'
 import { createReloadingContext } from './reloading-context.js'
 
@@ -39,7 +41,7 @@ export async function loadMemberTls(
 ): Promise<MemberTls> {
   for (const warning of config.warnings) host.log.warn(warning)
   const { outgoingKeyPair, ca, isSelfSigned, requiresCertificate } = config.peer
-  const rules = new CertificateRules(config.peer, host.log)
+  const rules = await CertificateRules.load(config.peer, host.log)
   trackRules(member, 'peer', rules)
   const getContext = await loadContext('peer', host, member, config)
   const getOutgoingContext = outgoingKeyPair
@@ -48,6 +50,14 @@ export async function loadMemberTls(
   // Peers do not verify self-signed certificates, so their expiry has no effect.
   if (config.peer.keyPair) trackCertificates(member, 'peer', getContext)
   if (outgoingKeyPair) trackCertificates(member, 'peer-client', getOutgoingContext)
+  if (config.peer.keyPair) {
+    const { cert } = config.peer.keyPair
+    await warnIfRefused(cert, getContext(), 'server', getOutgoingContext(), host.log)
+    if (requiresCertificate) {
+      const file = outgoingKeyPair?.cert ?? cert
+      await warnIfRefused(file, getOutgoingContext(), 'client', getContext(), host.log)
+    }
+  }
   return {
     clients: await loadClientTls(host, member, config),
     peers: {
@@ -55,7 +65,7 @@ export async function loadMemberTls(
       requireClientCertificate: requiresCertificate,
       async verifyClient(certificate, socket) {
         rules.admit(certificate, socket)
-        if (config.checksPeerAddress) await checkPeerAddress(certificate.chain[0], socket)
+        if (config.checksPeerAddress) await checkPeerAddress(certificate.leaf, socket)
         return undefined
       },
     },
@@ -81,10 +91,16 @@ export async function loadClientTls(
   if (!listClientSideUrls(member).some(isTlsUrl)) return undefined
   const { outgoingKeyPair, requiresCertificate } = config.client
   if (outgoingKeyPair !== undefined) readKeyPair(outgoingKeyPair)
-  const rules = new CertificateRules(config.client, host.log)
+  const rules = await CertificateRules.load(config.client, host.log)
   trackRules(member, 'client', rules)
   const getContext = await loadContext('client', host, member, config)
   trackCertificates(member, 'client', getContext)
+  if (config.client.keyPair) {
+    // The authorities that clients trust are not known, so the certificate vouches for itself.
+    const context = getContext()
+    const verifier = createTlsContext({ clientCa: context.cert! }, config.protocol)
+    await warnIfRefused(config.client.keyPair.cert, context, 'server', verifier, host.log)
+  }
   return {
     certificate: getContext,
     requireClientCertificate: requiresCertificate,
@@ -93,6 +109,24 @@ export async function loadClientTls(
       return config.isCommonNameUser ? certificate.commonName : undefined
     },
   }
+}
+
+/** Only warns, because the other side may trust other authorities than this member. */
+async function warnIfRefused(
+  file: TlsFile,
+  holder: MemberTlsContext,
+  role: 'server' | 'client',
+  verifier: MemberTlsContext,
+  log: TlsHost['log'],
+): Promise<void> {
+  // An expired certificate has a warning of its own, and Deno would refuse valid ones here.
+  if (!IS_NODE || hasExpired({ cert: holder.cert! })) return
+  await verifyInMemory(holder, role, verifier).catch(({ message }: Error) => {
+    log.warn(`the TLS certificate fails verification as that of a ${role}`, {
+      file: file.path,
+      reason: message,
+    })
+  })
 }
 
 async function loadContext(

@@ -1,9 +1,9 @@
 /** Checks that a peer connects from an address that its certificate names. */
 
+import type { X509Certificate } from 'node:crypto'
 import { lookup, lookupService, Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
-import type { Certificate } from '../../../client/host/tls/x509/certificate.js'
-import { coversHost, describeHosts } from '../../../client/host/tls/x509/names.js'
+import { coversHost, describeHosts, listHosts } from '../../../client/host/tls/names.js'
 
 const HOSTS_FILE =
   process.platform === 'win32'
@@ -70,15 +70,15 @@ export function findHostNames(hostsFile: string, address: string): string[] {
  * @throws {Error} if the certificate does not match.
  */
 export async function checkPeerAddress(
-  { names }: Certificate,
+  certificate: X509Certificate,
   socket: { readonly remoteAddress?: string | undefined; readonly destroyed: boolean },
   resolver = systemResolver,
 ): Promise<void> {
   // Removes the IPv6 prefix of an IPv4 address, and the zone of an IPv6 address.
   const address = socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)|%.*$/g, '')
-  const { hosts = [], addresses = [] } = names ?? {}
-  if (address === undefined || hosts.length + addresses.length === 0) return
-  if (coversHost(names, address)) return
+  const names = listHosts(certificate)
+  if (address === undefined || names.length === 0 || coversHost(certificate, address)) return
+  const hosts = names.flatMap((name) => /^DNS:(.*)/.exec(name)?.[1]?.toLowerCase() ?? [])
   const exact = hosts.filter((each) => !isWildcard(each))
   // If a name server is down, the two kinds of lookup would together outlast the handshake.
   const early = setTimeout(() => {
@@ -94,7 +94,7 @@ export async function checkPeerAddress(
     if ((await resolver.addressesOf(name).catch((): string[] => [])).includes(address)) return
   }
   throw new Error(
-    `the peer connects from ${address}, but its certificate is valid for ${describeHosts(names)}: add the address to the certificate`,
+    `the peer connects from ${address}, but its certificate is valid for ${describeHosts(certificate)}: add the address to the certificate`,
   )
 }
 

@@ -66,13 +66,12 @@ const REQUIRED_POLICY = {
   policyConstraints: 'critical,requireExplicitPolicy:0',
 }
 
-/** Forms that Go accepts. */
+/** Forms that both accept. */
 export const ACCEPTED: Readonly<Record<string, Form>> = {
-  'a key usage for encipherment only': chainOf({
-    leaf: { key: RSA_KEYS[0]!, extensions: { keyUsage: 'keyEncipherment,dataEncipherment' } },
-  }),
-  'any extended key usage': withLeaf({ extendedKeyUsage: 'anyExtendedKeyUsage' }),
-  'a Netscape type for mail': withLeaf({ nsCertType: 'email' }),
+  'the second of two roots with one name': ({ authority, leaf }) => {
+    const [old, next] = [authority('root'), authority('root')]
+    return [[old, next], [leaf({ by: next })]]
+  },
   'a trusted intermediate without its root': ({ authority, leaf }) => {
     const middle = authority('middle', { by: authority('root') })
     return [[middle], [leaf({ by: middle })]]
@@ -81,23 +80,10 @@ export const ACCEPTED: Readonly<Record<string, Form>> = {
     const own = leaf({ by: authority('root') })
     return [[own], [own]]
   },
-  'the second of two roots with one name': ({ authority, leaf }) => {
-    const [old, next] = [1, 2].map(() => authority('root', { extensions: NO_KEY_IDS }))
-    return [[old!, next!], [leaf({ by: next!, extensions: NO_KEY_IDS })]]
-  },
-  'the second of two intermediates with one name': ({ authority, leaf }) => {
-    const by = authority('root')
-    const [old, next] = [1, 2].map(() => authority('middle', { by, extensions: NO_KEY_IDS }))
-    return [[by], [leaf({ by: next!, extensions: NO_KEY_IDS }), old!, next!]]
-  },
   'an expired intermediate before its renewal': ({ authority, leaf }) => {
     const by = authority('root')
     const old = authority('middle', { by, flags: EXPIRED })
     return [[by], [leaf({ by: old }), old, authority('middle', { by, key: old.key })]]
-  },
-  'a root that was renewed with another key id': ({ authority, leaf }) => {
-    const old = authority('root', { extensions: { subjectKeyIdentifier: '0102' } })
-    return [[authority('root', { key: old.key })], [leaf({ by: old })]]
   },
   'roots that have signed each other': ({ authority, leaf }) => {
     const [a, b] = [authority('a'), authority('b')]
@@ -120,7 +106,7 @@ export const ACCEPTED: Readonly<Record<string, Form>> = {
   'a root that signs itself with SHA-1': chainOf({ root: { flags: ['-sha1'] } }),
   'permitted names': constrained(
     'permitted;DNS:localhost,permitted;DNS:.a.test,permitted;IP:127.0.0.0/255.0.0.0,permitted;URI:a.test,permitted;email:a.test',
-    ',DNS:*.a.test,URI:spiffe://b.a.test/c,email:me@b.a.test',
+    ',DNS:*.a.test,URI:spiffe://a.test/c,email:me@a.test',
   ),
   'a required policy, mapped': withMiddle(
     { ...REQUIRED_POLICY, policyMappings: '1.2.3.4:1.2.3.5' },
@@ -128,48 +114,136 @@ export const ACCEPTED: Readonly<Record<string, Form>> = {
   ),
 }
 
-/** Forms that Go refuses, with our reason. */
+/** Forms that both refuse, with our reason. */
 export const REFUSED: Readonly<Record<string, readonly [RegExp, Form]>> = {
-  'a purpose for mail only': [/key usage/, withLeaf({ extendedKeyUsage: 'emailProtection' })],
-  'an issuer for mail only': [/key usage/, withMiddle({ extendedKeyUsage: 'emailProtection' })],
-  'an issuer that is a leaf': [/may not sign/, withMiddle({ basicConstraints: 'CA:FALSE' })],
-  'an issuer without keyCertSign': [/may not sign/, withMiddle({ keyUsage: 'digitalSignature' })],
-  'a root without basic constraints': [
-    /may not sign/,
-    chainOf({ root: { extensions: { basicConstraints: '', keyUsage: 'keyCertSign' } } }),
+  'a purpose for mail only': [/purpose/, withLeaf({ extendedKeyUsage: 'emailProtection' })],
+  'an issuer for mail only': [/purpose/, withMiddle({ extendedKeyUsage: 'emailProtection' })],
+  'an issuer that is a leaf': [/CA:TRUE/, withMiddle({ basicConstraints: 'CA:FALSE' })],
+  'an issuer without keyCertSign': [
+    /certificate signing|keyCertSign/,
+    withMiddle({ keyUsage: 'digitalSignature' }),
   ],
   'a trusted leaf as the issuer': [
-    /may not sign|unknown authority/,
+    /CA:TRUE|unknown authority/,
     ({ authority, leaf }) => {
       const own = leaf({ by: authority('root') })
       return [[own], [leaf({ by: own }), own]]
     },
   ],
   'too long a path': [
-    /only 0 intermediate/,
+    /path length/,
     chainOf({ root: { extensions: { basicConstraints: 'CA:TRUE,pathlen:0' } } }),
   ],
   'an expired root': [/expired/, chainOf({ root: { flags: EXPIRED } })],
   'an expired intermediate': [/expired/, chainOf({ middle: { flags: EXPIRED } })],
-  'a signature with SHA-1': [/SHA-1/, chainOf({ leaf: { flags: ['-sha1'] } })],
-  'an issuer on another curve': [/key/, chainOf({ middle: { key: createEcKey('secp256k1') } })],
+  'a signature with SHA-1': [/too weak/, chainOf({ leaf: { flags: ['-sha1'] } })],
   'a negative serial number': [/negative/, chainOf({ leaf: { flags: ['-set_serial', '-5'] } })],
-  'an unknown critical extension': [/1\.2\.3\.4/, withLeaf({ '1.2.3.4': 'critical,DER:0500' })],
-  'a host that is not permitted': [/"localhost"/, constrained('permitted;DNS:host')],
-  'an excluded address': [/"127.0.0.1"/, constrained('excluded;IP:127.0.0.0/255.0.0.0')],
-  'a wildcard over an excluded host': [
-    /"\*/,
-    constrained('excluded;DNS:b.a.test', ',DNS:*.a.test'),
+  'an unknown critical extension': [
+    /critical extension/,
+    withLeaf({ '1.2.3.4': 'critical,DER:0500' }),
   ],
+  'a host that is not permitted': [/permitted subtree/, constrained('permitted;DNS:host')],
+  'an excluded address': [/excluded subtree/, constrained('excluded;IP:127.0.0.0/255.0.0.0')],
   'a URI that is not permitted': [
-    /spiffe/,
+    /permitted subtree/,
     constrained('permitted;URI:a.test', ',URI:spiffe://b.test'),
   ],
-  'an excluded mailbox': [/me@/, constrained('excluded;email:me@a.test', ',email:me@A.test')],
-  'another than the required policy': [
-    /policy/,
-    withMiddle(REQUIRED_POLICY, { certificatePolicies: '1.2.3.5' }),
+  'an excluded mailbox': [
+    /excluded subtree/,
+    constrained('excluded;email:me@a.test', ',email:me@A.test'),
   ],
+}
+
+/** Forms that only Go accepts, with our reason. */
+export const ONLY_GO: typeof REFUSED = {
+  'any extended key usage': [/purpose/, withLeaf({ extendedKeyUsage: 'anyExtendedKeyUsage' })],
+  'a Netscape type for mail': [/purpose/, withLeaf({ nsCertType: 'email' })],
+  'the second of two roots with one name and no key ids': [
+    /key identifiers|ASN1_item_verify/,
+    ({ authority, leaf }) => {
+      const [old, next] = [1, 2].map(() => authority('root', { extensions: NO_KEY_IDS }))
+      return [[old!, next!], [leaf({ by: next!, extensions: NO_KEY_IDS })]]
+    },
+  ],
+  'the second of two intermediates with one name and no key ids': [
+    /key identifiers|ASN1_item_verify/,
+    ({ authority, leaf }) => {
+      const by = authority('root')
+      const [old, next] = [1, 2].map(() => authority('middle', { by, extensions: NO_KEY_IDS }))
+      return [[by], [leaf({ by: next!, extensions: NO_KEY_IDS }), old!, next!]]
+    },
+  ],
+  'a root that was renewed with another key id': [
+    /unknown authority/,
+    ({ authority, leaf }) => {
+      const old = authority('root', { extensions: { subjectKeyIdentifier: '0102' } })
+      return [[authority('root', { key: old.key })], [leaf({ by: old })]]
+    },
+  ],
+  'a URI below a permitted host': [
+    /permitted subtree/,
+    constrained('permitted;URI:a.test', ',URI:spiffe://b.a.test/c'),
+  ],
+  'a leaf with the name of its authority and no key ids': [
+    /unknown authority/,
+    ({ authority, leaf }) => {
+      const by = authority('leaf')
+      return [[by], [leaf({ by, extensions: NO_KEY_IDS })]]
+    },
+  ],
+}
+
+/** Forms that only OpenSSL accepts. */
+export const ONLY_OPENSSL: typeof ACCEPTED = {
+  'a root without basic constraints': chainOf({
+    root: { extensions: { basicConstraints: '', keyUsage: 'keyCertSign' } },
+  }),
+  'an issuer on another curve': chainOf({ middle: { key: createEcKey('secp256k1') } }),
+  'another than the required policy': withMiddle(REQUIRED_POLICY, {
+    certificatePolicies: '1.2.3.5',
+  }),
+}
+
+const SIGNS_AND_ENCIPHERS = {
+  keyUsage: 'critical,digitalSignature,keyEncipherment',
+  basicConstraints: 'critical,CA:FALSE',
+}
+const GO_AUTHORITY = { keyUsage: 'critical,digitalSignature,keyEncipherment,keyCertSign' }
+
+function issuedWithRsa(ofRoot: Record<string, string>, options: IssueOptions): Form {
+  return ({ authority, leaf }) => {
+    const by = authority('root', { key: RSA_KEYS[1]!, extensions: ofRoot })
+    return [[by], [leaf({ by, key: RSA_KEYS[0]!, ...options })]]
+  }
+}
+
+/** cert-manager sets no subject and no extended key usage, unless it is asked to. */
+const OF_CERT_MANAGER = {
+  flags: ['-subj', '/'],
+  extensions: {
+    ...SIGNS_AND_ENCIPHERS,
+    subjectAltName: `critical,${USUAL_LEAF.subjectAltName}`,
+    extendedKeyUsage: '',
+    subjectKeyIdentifier: 'none',
+  },
+}
+
+/** The forms that common tools issue. */
+export const OF_TOOLS: typeof ACCEPTED = {
+  cfssl: issuedWithRsa(
+    { keyUsage: 'critical,keyCertSign,cRLSign', basicConstraints: 'critical,CA:TRUE,pathlen:2' },
+    { extensions: SIGNS_AND_ENCIPHERS },
+  ),
+  kubeadm: issuedWithRsa(
+    { ...GO_AUTHORITY, subjectAltName: 'DNS:etcd-ca' },
+    { extensions: { ...SIGNS_AND_ENCIPHERS, subjectKeyIdentifier: 'none' } },
+  ),
+  "cert-manager's CA issuer": issuedWithRsa(GO_AUTHORITY, OF_CERT_MANAGER),
+  "cert-manager's self-signed issuer": ({ leaf }) => {
+    const extensions = { ...OF_CERT_MANAGER.extensions, ...NO_KEY_IDS }
+    const own = leaf({ ...OF_CERT_MANAGER, key: RSA_KEYS[0]!, extensions })
+    return [[own], [own]]
+  },
 }
 
 /** The files of a form. */
@@ -214,7 +288,7 @@ export class FormWriter {
     const oldAuthorities = this.write(form, { authorityFlags: EXPIRED })
     const isOwnAuthority = `${ca.cert}` === `${own.cert}`
     // OpenSSL itself may end a handshake in which it has seen a wrong signature.
-    const forged = /unknown authority|ASN1_item_verify/
+    const forged = /unknown authority|signature failure|ASN1_item_verify/
     return [
       ['from other authorities', forged, { ca, own: this.#forge(form, ca) }],
       ['altered', forged, { ca, own: this.#save(text, `${own.key}`) }],

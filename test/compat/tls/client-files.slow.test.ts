@@ -97,16 +97,20 @@ describeTls('a client', ({ directory }) => {
     ['refuses', 'other', '', ''],
     ['refuses', 'leaf', 'DNS:other', ''],
     ['refuses', 'leaf', '', 'permitted;DNS:other'],
+    ['accepts', 'leaf.test', '', 'permitted;DNS:test'],
+    ['refuses', 'leaf.test', '', 'permitted;DNS:other'],
   ])(
-    '%s CN=leaf for %s, with names %j and constraints %j',
+    '%s a common name for %s, with names %j and constraints %j',
     async (verdict, serverName, subjectAltName, nameConstraints) => {
       const { ca, own } = writer.write(({ authority, leaf }) => {
         const by = authority('root', { extensions: { nameConstraints } })
-        return [[by], [leaf({ by, extensions: { subjectAltName } })]]
+        const flags = serverName === 'leaf.test' ? ['-subj', '/CN=leaf.test'] : []
+        return [[by], [leaf({ by, flags, extensions: { subjectAltName } })]]
       })
       const { url } = await startMember(clientFiles(own))
       const { client, warnings, readMetrics } = open(url, { tls: { ca: ca.cert, serverName } })
-      if (verdict === 'refuses') return expect(client.kv.get('a')).rejects.toThrow(/is valid for/)
+      if (verdict === 'refuses')
+        return expect(client.kv.get('a')).rejects.toThrow(/is valid for|permitted subtree/)
       await Promise.all([client.kv.get('a'), readMetrics()])
       expect(warnings).toEqual([expect.stringContaining('DNS:leaf')])
     },

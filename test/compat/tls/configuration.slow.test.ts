@@ -4,9 +4,11 @@ import { createHash, X509Certificate } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
+import { AsnConvert } from '@peculiar/asn1-schema'
+import { CertificateList, TBSCertList } from '@peculiar/asn1-x509'
 import { resolveTlsConfig } from '../../../server/host/tls/config.js'
 import { warnAboutExposure } from '../../../server/host/tls/exposure.js'
-import { parseRevokedSerials } from '../../../server/host/tls/revocation-list.js'
+import { parseRevokedSerials } from '../../../server/host/tls/revocation-file.js'
 import type { ServerOptions } from '../../../server/index.js'
 import {
   canWrite,
@@ -122,6 +124,22 @@ describeTls('the TLS configuration', (certificates) => {
         expect(() => parseRevokedSerials(bytes.subarray(0, length))).toThrow(/^the file is/)
     },
   )
+
+  test('reads all entries of a revocation list, or refuses it', () => {
+    const der = readFileSync(list.derFile)
+    expect(() => parseRevokedSerials(Buffer.concat([der, der]))).toThrow(/^the file is/)
+    const { tbsCertList, ...rest } = AsnConvert.parse(der, CertificateList)
+    const change = (fields: object) => {
+      const content = new TBSCertList({ ...tbsCertList, ...fields })
+      const { signature, signatureAlgorithm } = rest
+      const changed = new CertificateList({ tbsCertList: content, signature, signatureAlgorithm })
+      return Buffer.from(AsnConvert.serialize(changed))
+    }
+    expect(() => parseRevokedSerials(change({ nextUpdate: undefined }))).toThrow(/next update/)
+    const [first, last] = tbsCertList.revokedCertificates!
+    const revokedCertificates = [...Array(3500).fill(first), last]
+    expect(parseRevokedSerials(change({ revokedCertificates })).size).toBe(2)
+  })
 
   test('parses a damaged revocation list or explains the failure', () => {
     const originals = [readFileSync(list.derFile), readFileSync(list.pemFile)]

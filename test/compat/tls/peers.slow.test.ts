@@ -3,7 +3,6 @@
 import { X509Certificate } from 'node:crypto'
 import { copyFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
-import { parseCertificate } from '../../../client/host/tls/x509/certificate.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import {
   checkPeerAddress,
@@ -136,9 +135,7 @@ describeTls('peer URLs with TLS', (certificates) => {
         address === '10.0.0.1' ? ['box', 'm1.cluster.test.'] : unknown(),
       addressesOf: async (name) => (name === 'm2.test' ? ['10.0.0.3', '10.0.0.2'] : unknown()),
     }
-    const certificate = parseCertificate(
-      new X509Certificate(certificates.issue('matched', hosts).cert).raw,
-    )
+    const certificate = new X509Certificate(certificates.issue('matched', hosts).cert)
     const result = checkPeerAddress(certificate, { remoteAddress, destroyed: false }, resolver)
     if (isAccepted) await expect(result).resolves.toBeUndefined()
     else await expect(result).rejects.toThrow(`connects from ${remoteAddress}`)

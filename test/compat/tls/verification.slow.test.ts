@@ -1,9 +1,10 @@
 /**
- * Every place that verifies a certificate accepts the same ones as Go, which etcdctl stands for. A
- * refused side sends and receives no data.
+ * Every place that verifies a certificate accepts the same ones. They differ from those of Go, which
+ * etcdctl stands for, only in known forms. A refused side sends and receives no data.
  */
 
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import {
   type AddressInfo,
   connect as connectTcp,
@@ -16,12 +17,14 @@ import type { Channel } from '../../../client/host/transport.js'
 import { GrpcTransport } from '../../../client/host/transport-grpc.js'
 import { KV } from '../../../client/wire/methods.js'
 import { Http2Transport } from '../../../server/host/http2/client/transport.js'
+import { issueCertificate } from '../../../server/host/tls/certificate-issuer.js'
 import { resolveTlsConfig } from '../../../server/host/tls/config.js'
 import { loadMemberTls } from '../../../server/host/tls/member-tls.js'
 import { createReloadingContext } from '../../../server/host/tls/reloading-context.js'
 import type { ServerOptions } from '../../../server/index.js'
 import { TcpGateway } from '../../../server/proxy/host/tcp-gateway.js'
 import { sampleCases } from '../../support/depth.js'
+import type { Certificate } from '../../support/tools/certificates.js'
 import { RunningCommand, run } from '../../support/tools/command-run.js'
 import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
 import { findTool } from '../../support/tools/find-tool.js'
@@ -36,7 +39,16 @@ import {
   recordWarnings,
   startMember,
 } from '../../support/tools/tls-setup.js'
-import { ACCEPTED, type FormFiles, FormWriter, REFUSED, withNames } from './certificate-forms.js'
+import {
+  ACCEPTED,
+  type FormFiles,
+  FormWriter,
+  OF_TOOLS,
+  ONLY_GO,
+  ONLY_OPENSSL,
+  REFUSED,
+  withNames,
+} from './certificate-forms.js'
 
 const NO_URLS = {
   listenClientUrls: [],
@@ -182,7 +194,15 @@ describeTls('certificates', (certificates) => {
     },
   )
 
-  test.each(sampleCases(Object.entries(REFUSED), 4))(
+  test.each(Object.entries(OF_TOOLS))('of %s are accepted', (_, form) =>
+    expectEverywhere(writer.write(form)),
+  )
+
+  test.each(sampleCases(Object.entries(ONLY_OPENSSL), 1))('are accepted with %s', (_, form) =>
+    expectEverywhere(writer.write(form)),
+  )
+
+  test.each(sampleCases(Object.entries({ ...REFUSED, ...ONLY_GO }), 4))(
     'are refused with %s',
     (name, [reason, form]) =>
       (name.includes('SHA-1') ? expectOutgoing : expectEverywhere)(writer.write(form), reason),
@@ -190,7 +210,7 @@ describeTls('certificates', (certificates) => {
 
   test.each([
     'the second of two roots with one name',
-    'a key usage for encipherment only',
+    'roots that have signed each other',
     'a trusted intermediate without its root',
   ])('are accepted with %s when the handshake arrives in pieces', async (name) => {
     const { ca, own } = writer.write(ACCEPTED[name]!)
@@ -234,20 +254,87 @@ describeTls('certificates', (certificates) => {
         return [[by], [leaf({ by, extensions: { extendedKeyUsage } })]]
       })
     await expectOutgoing(write('serverAuth'))
-    await expectIncoming(write('serverAuth'), /without clientAuth/)
-    await expectOutgoing(write('clientAuth'), /without serverAuth/)
+    await expectIncoming(write('serverAuth'), /purpose.* clientAuth/)
+    await expectOutgoing(write('clientAuth'), /purpose.* serverAuth/)
     await expectIncoming(write('clientAuth'))
   })
 
   test('are refused before their first day', async () => {
-    const files = writer.write(withNames('IP:127.0.0.1'))
-    const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() - 60_000)
-    afterTest(() => now.mockRestore())
-    await expectOutgoing(files, /not yet valid/)
+    const { ca } = certificates
+    const spec = { subject: { CN: 'early' }, usage: ['server'], validMs: 86_400_000 } as const
+    const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 86_400_000)
+    const own = issueCertificate(spec, { cert: `${ca.cert}`, key: `${ca.key}` })
+    now.mockRestore()
+    await expectOutgoing({ ca, own: own as never }, /not yet valid/)
+  })
+
+  test('of a revoked authority are refused wherever it stands among the sent ones', async () => {
+    const upper = certificates.issueAuthority('upper')
+    const lower = writer.write(({ authority, leaf }) => {
+      const by = authority('lower', { by: { cert: `${upper.cert}`, key: `${upper.key}` } })
+      return [[by], [leaf({ by })]]
+    })
+    const clientCrlFile = certificates.revoke('upper', [certificates.other]).derFile
+    const { ca, server, client } = certificates
+    const files = { ...clientFiles(server), trustedCaFile: ca.certFile, clientCrlFile }
+    const { url } = await startMember(files)
+    const write = (...sent: Certificate[]) => {
+      const cert = Buffer.concat([lower.own, ...sent].map((each) => each.cert))
+      return canWrite(openChannel(url, { ca: ca.cert, cert, key: lower.own.key }))
+    }
+    const writeAll = async () => [
+      await write(upper, lower.ca),
+      await write(lower.ca, client, upper),
+      await write(lower.ca, upper),
+    ]
+    expect(await writeAll()).toEqual([true, true, true])
+    certificates.revoke('upper', [upper])
+    expect(await writeAll()).toEqual([false, false, false])
+  })
+
+  test.each(['TLSv1.2', 'TLSv1.3'] as const)(
+    'are verified again when a client offers its %s session',
+    async (maxVersion) => {
+      const { ca, server, client } = certificates
+      const trustedCaFile = `${ca.certFile}.${maxVersion}`
+      writeFileSync(trustedCaFile, ca.cert)
+      const { url } = await startMember({ ...clientFiles(server), trustedCaFile })
+      const own = { cert: `${client.cert}`, key: `${client.key}` }
+      let session: Buffer | undefined
+      const isServed = async (options: object) => {
+        const to = { host: '127.0.0.1', port: Number(new URL(url).port), ca: `${ca.cert}` }
+        const socket = connectTls({ ...to, maxVersion, session, ...options })
+        socket.on('error', () => {}).on('session', (offered) => (session ??= offered))
+        socket.write('GET /version HTTP/1.0\r\n\r\n')
+        await new Promise((resolve) => socket.resume().on('close', resolve))
+        return socket.bytesRead > 0
+      }
+      expect([await isServed(own), await isServed(own)]).toEqual([true, true])
+      expect(session).toBeDefined()
+      expect(await isServed({})).toBe(false)
+      writeFileSync(trustedCaFile, certificates.other.cert)
+      expect(await isServed(own)).toBe(false)
+    },
+  )
+
+  test('that others would refuse cause a warning at the start', async () => {
+    const start = async (extendedKeyUsage: string, peerCa?: Certificate) => {
+      const { ca, own } = writer.write(({ authority, leaf }) => {
+        const by = authority('root')
+        return [[by], [leaf({ by, extensions: { extendedKeyUsage } })]]
+      })
+      const peers = { listenPeerUrls: ['https://127.0.0.1:0'], ...peerFiles(own, peerCa ?? ca) }
+      return (await startMember({ ...clientFiles(own), ...peers })).warnings
+    }
+    const asServer = matches(/of a server .*purpose/)
+    expect(await start('serverAuth,clientAuth')).toEqual([])
+    expect(await start('serverAuth')).toEqual([matches(/of a client .*purpose/)])
+    expect(await start('clientAuth')).toEqual([asServer, asServer])
+    expect(await start('', certificates.ca)).toContainEqual(matches(/unknown authority/))
   })
 
   test('of the authorities that Node trusts are accepted by the command', async () => {
-    const { ca, own } = writer.write(ACCEPTED['a key usage for encipherment only']!)
+    const { ca, own } = writer.write(ACCEPTED['intermediates out of order']!)
     const { url } = await startMember(clientFiles(own))
     const command = { program: process.execPath, first: ['dist/server/cli/main.js'] }
     const put = (env: NodeJS.ProcessEnv, endpoint = url) =>
@@ -285,15 +372,21 @@ describeTls('certificates', (certificates) => {
       return hasData.finally(() => etcdctl.signal('SIGKILL'))
     }
 
-    test.each(sampleCases(Object.entries(ACCEPTED), 4))('are accepted with %s', async (_, form) => {
+    const accepted = [
+      ...Object.entries(ACCEPTED),
+      ...Object.entries(ONLY_GO).map(([name, [, form]]) => [name, form] as const),
+    ]
+    const refused = [
+      ...Object.entries(REFUSED).map(([name, [, form]]) => [name, form] as const),
+      ...Object.entries(ONLY_OPENSSL),
+    ]
+
+    test.each(sampleCases(accepted, 4))('are accepted with %s', async (_, form) => {
       expect(await isAccepted(writer.write(form))).toBe(true)
     })
 
-    test.each(sampleCases(Object.entries(REFUSED), 4))(
-      'are refused with %s',
-      async (_, [, form]) => {
-        expect(await isAccepted(writer.write(form))).toBe(false)
-      },
-    )
+    test.each(sampleCases(refused, 4))('are refused with %s', async (_, form) => {
+      expect(await isAccepted(writer.write(form))).toBe(false)
+    })
   })
 })

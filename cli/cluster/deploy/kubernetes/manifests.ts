@@ -88,14 +88,16 @@ export async function renderManifests(folder: ClusterFolder, shell: Shell): Prom
     throw failure(`${folder.path} has no members: set the count in kustomization.yaml`)
   if (findContainer(spec.template.spec) === undefined)
     throw failure(`the pods in ${folder.path} lack the container conclave: keep that name`)
-  const members = Array.from({ length: spec.replicas }, (_, i) =>
-    checkMember(`conclave-${i}`, join(folder.path, 'members', 'all'), () => {
+  const members: MemberSettings[] = []
+  for (let i = 0; i < spec.replicas; i++) {
+    const read = () => {
       const fields = { 'metadata.name': `conclave-${i}`, 'metadata.namespace': namespace }
       const variables = resolveVariables(find('ConfigMap').data, spec.template.spec, fields)
       checkValues(variables, files)
       return variables
-    }),
-  )
+    }
+    members.push(await checkMember(`conclave-${i}`, join(folder.path, 'members', 'all'), read))
+  }
   // Unlike kustomize's digest, this one changes only if the members must restart.
   const pod = spec.template.metadata
   pod.annotations = { ...pod.annotations, 'conclave/settings': digestSettings(members[0]!) }

@@ -118,7 +118,10 @@ describeWithTools({ openssl }, 'a listener with TLS', () => {
     expect(await put(url, client)).toBe(100_000)
   })
 
-  test("verifies clients on a version of Node that lacks two of today's internals", async () => {
+  test.each([
+    ['_releaseControl', 100_000],
+    ['ssl', 'refused'],
+  ])('accepts no untrusted client on a version of Node without %s', async (internal, outcome) => {
     const { client, untrusted, ca, server } = certificates
     const { url } = await listen({ tls: { certificate: { ...server, clientCa: ca.cert } } })
     const { emit } = TLSSocket.prototype
@@ -126,11 +129,11 @@ describeWithTools({ openssl }, 'a listener with TLS', () => {
     cleanups.push(() => spy.mockRestore())
     spy.mockImplementation(function (this: TLSSocket, ...args) {
       if (String(args[0]) === 'secure' && url.endsWith(`:${this.localPort}`))
-        Object.assign(this, { _releaseControl: undefined, ssl: undefined })
+        Object.assign(this, { [internal]: undefined })
       return emit.apply(this, args)
     })
     await expect(put(url, untrusted)).rejects.toThrow()
-    expect(await put(url, client)).toBe(100_000)
+    expect(await put(url, client).catch(() => 'refused')).toBe(outcome)
   })
 
   test('refuses to listen without a valid certificate', async () => {

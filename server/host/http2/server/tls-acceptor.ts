@@ -22,12 +22,10 @@ const REASONS_MAX = 100
 type OnSecure = (socket: TLSSocket, tcpSocket: Socket, commonName: string | undefined) => void
 
 /**
- * The parts of a socket that Node's own TLS server uses, and that have no public equivalent. Any
- * version of Node may drop them.
+ * A part of a socket that Node's own TLS server uses, and that has no public equivalent. Any
+ * version of Node may drop it.
  */
 interface ServerSocket extends TLSSocket {
-  /** Node's verdict. Without it, only the authorities that are configured or listed count. */
-  readonly ssl?: { verifyError?(): Error | null } | null
   /** Makes the socket emit the errors that occur after the handshake, which closes it sooner. */
   _releaseControl?(): void
 }
@@ -91,8 +89,8 @@ export class TlsAcceptor {
   /** Nothing reads from the TLS socket before this resolves. */
   async #handshake(socket: Socket) {
     const context = this.#getContext()
-    // Node's TLS server would close the connection whenever OpenSSL's verification fails. On a bare
-    // socket, `rejectUnauthorized` only sends an alert to clients without a certificate.
+    // Node's TLS server takes no prepared context. On a bare socket, `rejectUnauthorized` only sends
+    // an alert to clients without a certificate, so `verifyCertificate` must refuse the others.
     const secured = new TLSSocket(socket, {
       isServer: true,
       secureContext: context.secureContext,
@@ -114,8 +112,7 @@ export class TlsAcceptor {
         })
       })
       if (!this.#requiresCertificate) return { secured, commonName: undefined }
-      const isTrustedByNode = secured.ssl?.verifyError?.() === null
-      const certificate = verifyCertificate(secured, context, 'clientAuth', isTrustedByNode)
+      const certificate = verifyCertificate(secured, context)
       return { secured, commonName: await this.#verifyClient?.(certificate, secured) }
     } catch (error) {
       secured.destroy()
