@@ -30,11 +30,18 @@ describeReleased('a queue', () => {
   })
 
   /** Opens a queue with a client of the same release. */
-  async function openReleased(release: Release, name: string): Promise<Queue<string>> {
+  async function openReleased(
+    release: Release,
+    name: string,
+    options = {},
+  ): Promise<Queue<string>> {
     const build = await buildRelease(release)
     const own = (await build.importClient()).connect(getOptions())
     cleanups.push(() => own.close())
-    return new (await build.importRecipes()).Queue<string>(own, name, { ttlSeconds: 60 })
+    return new (await build.importRecipes()).Queue<string>(own, name, {
+      ttlSeconds: 60,
+      ...options,
+    })
   }
 
   /** Ends the sessions and roles of a queue's consumers, as their expiry would. */
@@ -57,9 +64,10 @@ describeReleased('a queue', () => {
 
   const releases = byDepth<Release[]>(['0.2', '0.6'], listReleases('0.1-first'))
   test.each(releases)('that %s has filled is whole and in order', async (release) => {
-    const worker = await openReleased(release, release)
-    await worker.enqueueMany(['dead', 'running'].map((id) => ({ id, value: id })))
-    await (await worker.receive()).nack({ retry: false, reason: new Error('bounced') })
+    const worker = await openReleased(release, release, { attemptsMax: 1 })
+    const earlier = await openReleased(release, release)
+    await earlier.enqueueMany(['dead', 'running'].map((id) => ({ id, value: id })))
+    await (await worker.receive()).nack({ reason: new Error('bounced') })
     await worker.receive()
     ;(worker.client as Client).close()
     await expireLeases(release)
