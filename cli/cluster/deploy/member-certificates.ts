@@ -58,7 +58,7 @@ export async function checkCertificates(
     const files = [side.keyPair?.cert, side.keyPair?.key, side.ca, side.crl]
     const [cert, key, ca, crl] = files.map(inFolder)
     if (crl) readTlsFile(crl, assertPem)
-    const rules = await CertificateRules.load({ ...side, crl }, silentLog)
+    const rules = new CertificateRules({ ...side, crl }, silentLog)
     const authorities = ca && readCertificates(ca)
     if (!cert || !key) continue
     const keyPair = readKeyPair({ cert, key })

@@ -12,6 +12,7 @@ import type { VerifiedCertificate } from '../../../client/host/tls/verify.js'
 import { RepeatedWarning } from '../log/repeated-warning.js'
 import type { TlsSideConfig } from './config.js'
 import { readTlsFile } from './files.js'
+import { parseRevokedSerials } from './revocation-file.js'
 import { type CertificateId, RevocationList, toCertificateId } from './revocation-list.js'
 import { findRevokedIssuer } from './sent-certificates.js'
 
@@ -29,18 +30,13 @@ export class CertificateRules {
   #poll: NodeJS.Timeout | undefined
 
   /** Creates the rules of one side. @throws {ConfigError} if the revocation list is invalid. */
-  static async load(config: TlsSideConfig, log: Log): Promise<CertificateRules> {
+  constructor(config: TlsSideConfig, log: Log) {
     const { crl } = config
-    if (crl === undefined) return new CertificateRules(config, log)
-    const { parseRevokedSerials } = await import('./revocation-file.js')
-    const read = () => new RevocationList(readTlsFile(crl, parseRevokedSerials))
-    return new CertificateRules(config, log, cacheUntilChanged([crl], read))
-  }
-
-  private constructor(config: TlsSideConfig, log: Log, getList?: () => RevocationList) {
     this.#config = config
     this.#closings = new RepeatedWarning(log, 'closed a connection whose certificate is revoked')
-    this.#getList = getList
+    this.#getList =
+      crl &&
+      cacheUntilChanged([crl], () => new RevocationList(readTlsFile(crl, parseRevokedSerials)))
     this.#getList?.()
   }
 

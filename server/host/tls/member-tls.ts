@@ -41,7 +41,7 @@ export async function loadMemberTls(
 ): Promise<MemberTls> {
   for (const warning of config.warnings) host.log.warn(warning)
   const { outgoingKeyPair, ca, isSelfSigned, requiresCertificate } = config.peer
-  const rules = await CertificateRules.load(config.peer, host.log)
+  const rules = new CertificateRules(config.peer, host.log)
   trackRules(member, 'peer', rules)
   const getContext = await loadContext('peer', host, member, config)
   const getOutgoingContext = outgoingKeyPair
@@ -91,7 +91,7 @@ export async function loadClientTls(
   if (!listClientSideUrls(member).some(isTlsUrl)) return undefined
   const { outgoingKeyPair, requiresCertificate } = config.client
   if (outgoingKeyPair !== undefined) readKeyPair(outgoingKeyPair)
-  const rules = await CertificateRules.load(config.client, host.log)
+  const rules = new CertificateRules(config.client, host.log)
   trackRules(member, 'client', rules)
   const getContext = await loadContext('client', host, member, config)
   trackCertificates(member, 'client', getContext)

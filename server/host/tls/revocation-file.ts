@@ -1,9 +1,15 @@
-/** Parses files with revocation lists. Load this module only when needed. */
+/** Parses files with revocation lists. */
 
-import { AsnConvert } from '@peculiar/asn1-schema'
-import { CertificateList } from '@peculiar/asn1-x509'
 import { parsePem } from './pem.js'
 import { normalizeSerial } from './revocation-list.js'
+
+const [INTEGER, UTC_TIME, GENERALIZED_TIME, SEQUENCE] = [0x02, 0x17, 0x18, 0x30]
+
+/** An element of the DER encoding. */
+interface Element {
+  readonly tag: number
+  readonly content: Buffer
+}
 
 /**
  * Returns the revoked serial numbers in one DER list or any number of PEM lists. Like etcd, checks
@@ -16,20 +22,36 @@ export function parseRevokedSerials(bytes: Buffer): Set<string> {
   try {
     return new Set(blocks.length > 0 ? blocks.flatMap(({ der }) => readList(der)) : readList(bytes))
   } catch (cause) {
-    throw new Error(
-      'the file is not a complete revocation list in PEM or DER format, with the date of its next update',
-      { cause },
-    )
+    throw new Error('the file is not a complete revocation list in PEM or DER format', { cause })
   }
 }
 
 function readList(der: Buffer): string[] {
-  // The default limit allows only about 3,000 entries.
-  const list = AsnConvert.parse(der, CertificateList, { berOptions: { maxNodes: der.length } })
-  // The parser skips what it does not expect, such as a second list, or all entries of a list
-  // without the date of its next update.
-  if (AsnConvert.serialize(list).byteLength !== der.length) throw new Error('a part was not read')
-  return (list.tbsCertList.revokedCertificates ?? []).map(({ userCertificate }) =>
-    normalizeSerial(Buffer.from(userCertificate).toString('hex')),
-  )
+  const [list, ...rest] = readSequence({ tag: SEQUENCE, content: der })
+  const fields = readSequence(readSequence(list)[0])
+  // The entries follow the dates of the list. A certificate has no dates at this level.
+  const dateIndex = fields.findIndex(({ tag }) => tag === UTC_TIME || tag === GENERALIZED_TIME)
+  if (dateIndex < 0 || rest.length > 0) throw new Error('it is not one list')
+  const entries = fields.slice(dateIndex).find(({ tag }) => tag === SEQUENCE)
+  return (entries ? readSequence(entries) : []).map((entry) => {
+    const [serial] = readSequence(entry)
+    if (serial?.tag !== INTEGER) throw new Error('an entry has no serial number')
+    return normalizeSerial(serial.content.toString('hex'))
+  })
+}
+
+function readSequence(sequence: Element | undefined): Element[] {
+  if (sequence?.tag !== SEQUENCE) throw new Error('a sequence is missing')
+  const { content } = sequence
+  const elements: Element[] = []
+  for (let at = 0; at < content.length; ) {
+    // A length of 128 or more is preceded by its number of bytes.
+    const first = content.readUInt8(at + 1)
+    const start = at + 2 + Math.max(0, first - 0x80)
+    const end = start + (first < 0x80 ? first : content.readUIntBE(at + 2, first - 0x80))
+    if (end > content.length) throw new Error('an element is incomplete')
+    elements.push({ tag: content[at]!, content: content.subarray(start, end) })
+    at = end
+  }
+  return elements
 }

@@ -135,7 +135,7 @@ describeTls('the TLS configuration', (certificates) => {
       const changed = new CertificateList({ tbsCertList: content, signature, signatureAlgorithm })
       return Buffer.from(AsnConvert.serialize(changed))
     }
-    expect(() => parseRevokedSerials(change({ nextUpdate: undefined }))).toThrow(/next update/)
+    expect(parseRevokedSerials(change({ nextUpdate: undefined })).size).toBe(2)
     const [first, last] = tbsCertList.revokedCertificates!
     const revokedCertificates = [...Array(3500).fill(first), last]
     expect(parseRevokedSerials(change({ revokedCertificates })).size).toBe(2)
