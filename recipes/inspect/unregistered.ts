@@ -15,7 +15,7 @@ import { recognizeChild, searchPaths } from './search.js'
 
 /** An instance of a Coordinator that is not in the registry. */
 export interface UnregisteredInstance {
-  /** Empty if its keys do not say, as in a shared election or for a consumer before version 0.6. */
+  /** Empty if its keys do not say, as in a shared election. */
   readonly service: string
   readonly id: string
   /** The recipes in which it has keys. */
