@@ -77,7 +77,10 @@ function createBusyError(
     waitMs === undefined
       ? ['before the signal of the call timed out', 'give the signal more time']
       : [`within ${waitMs} ms`, 'raise waitMs']
-  const advice = describeOwnHold(heldBy) ?? `Try again later, or ${remedy}.`
+  const advice =
+    heldBy?.leaseId === 0n
+      ? `The key '${heldBy.key}' has no lease, so it blocks until it is deleted.`
+      : (describeOwnHold(heldBy) ?? `Try again later, or ${remedy}.`)
   const message = `${label} did not become free ${limit}.${describeHolder(heldBy)} ${advice}`
   return new ConclaveError('busy', message, { timeoutReason: 'busy', heldBy })
 }

@@ -133,6 +133,10 @@ describe('behind another contender', () => {
       expect((await timeOut(wait)).message).toContain(
         "the key 'a/settings' is in front and has no lease, so it blocks until it is deleted",
       )
+    for (const wait of waits)
+      expect((await sim.failure(wait({ waitMs: 3_000 }))).message).toContain(
+        "The key 'a/settings' has no lease, so it blocks until it is deleted",
+      )
   })
 
   test('the message of a semaphore says that not enough permits are free', async () => {
