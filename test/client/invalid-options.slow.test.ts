@@ -130,7 +130,7 @@ const SLIPS: Readonly<Record<string, [slip: object, message: RegExp]>> = {
     { prevKv: true },
     /'prevKv' of \S+\. Known: lease, ttlSeconds, signal, timeoutMs, metadata, requireLeader\.$/,
   ],
-  'kv.update': [{ attemps: 3 }, /'attemps' of \S+\. Did you mean 'attempts'\?$/],
+  'kv.update': [{ attempsMax: 3 }, /'attempsMax' of \S+\. Did you mean 'attemptsMax'\?$/],
   'kv.compact': [{ physikal: true }, /'physikal' of \S+\. Did you mean 'physical'\?$/],
   'typed.pages': [{ pagesize: 7 }, /'pagesize' of \S+\. Did you mean 'pageSize'\?$/],
   'typed.put': [{ leaseId: 7n }, /'leaseId' of \S+\. Did you mean 'lease'\?$/],
