@@ -40,7 +40,7 @@ async function withMember(use: (client: ReturnType<typeof connect>) => Promise<v
 await withMember(async (client) => {
   await assert.rejects(start('first', joinerClientUrl, peerUrl), {
     code: 'ELOCKED',
-    message: new RegExp(`pid ${process.pid}`),
+    message: new RegExp(`process ${process.pid} `),
   })
   for (let i = 0; i < 20; i++) await client.kv.put(`large/${i}`, Buffer.alloc(500_000, i))
   // An unfinished backup keeps the first file open during both defragmentations.

@@ -49,6 +49,5 @@ async function describeHolder(file: FileHandle): Promise<string> {
   const { buffer, bytesRead } = await file.read(Buffer.alloc(1024), 0, 1024, 0)
   const [, pid, host] = /(\d+).*\n(.*)/.exec(buffer.toString('utf8', 0, bytesRead)) ?? []
   if (pid === undefined) return 'another process'
-  if (host !== hostname()) return `process ${pid} on ${host}`
-  return Number(pid) === process.pid ? `this process (pid ${pid})` : `process ${pid}`
+  return `process ${pid}${host === hostname() ? '' : ` on ${host}`}`
 }
