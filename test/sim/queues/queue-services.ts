@@ -22,7 +22,7 @@ const CHECK_MS = 500
 /** Mean time until a service that has ended has a successor, in milliseconds. */
 const RESTART_MS = 500
 /** The folders that are empty once all items have ended and no dead letter is left. */
-const ITEM_FOLDERS = ['v2', 'at', 'value', 'active', 'waiting', 'status/group']
+const ITEM_FOLDERS = ['v2', 'live/item', 'at', 'value', 'active', 'waiting', 'status/group']
 
 /** The services of a run. */
 export class QueueServices implements Services {
