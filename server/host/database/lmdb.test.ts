@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { afterAll, describe, expect, jest, test } from '@jest/globals'
+import { afterAll, describe, expect, test } from '@jest/globals'
 import { listSeeds } from '../../../test/support/depth.js'
 import { SeededRandom } from '../../../test/support/random.js'
 import type { Database, DatabaseReader, DatabaseWrite } from './database.js'
@@ -225,13 +225,10 @@ test('a commit that meets an invalid page reports damage', async () => {
   const content = readFileSync(path)
   const at = Math.floor(content.indexOf(entry(2, 100).value) / PAGE) * PAGE
   writeFileSync(path, content.fill(0, at, at + PAGE), { flag: 'r+' })
-  // `lmdb` also prints the error when its thread ends, which must be before this file's end.
-  const print = jest.spyOn(console, 'error')
-  const printed = new Promise((resolve) => print.mockImplementation(resolve))
+  // `lmdb` may also print the error from its thread, even after this file's last test.
+  console.error = () => {}
   await expect(database.write([entry(1, 1), entry(2, 1)])).rejects.toThrow(`${path} is damaged`)
   await database.close()
-  await printed
-  print.mockRestore()
 })
 
 test('reads during overlapping commits raise no false alarm', async () => {
