@@ -10,11 +10,12 @@ afterEach(() => sim.stop())
 
 // Per second, each member has 10 ticks, 2 timers for announcements and 1 for its space. From each
 // peer it receives 2 announcements, a ping and an acknowledgement. A follower receives 10
-// heartbeats. The leader receives their responses, and has 3 timers for leases.
+// heartbeats. The leader receives their responses, and has 3 timers for leases. Each follower asks
+// for 1 read index, which among five members takes a further round of heartbeats.
 test.each([
   { members: 1, leaderMax: 16, followerMax: 0 },
-  { members: 3, leaderMax: 44, followerMax: 31 },
-  { members: 5, leaderMax: 72, followerMax: 39 },
+  { members: 3, leaderMax: 46, followerMax: 32 },
+  { members: 5, leaderMax: 92, followerMax: 44 },
 ])('the wake-ups of $members idle members are bounded', async (bounds) => {
   sim = await Simulation.start({ members: bounds.members })
   const client = sim.process('writer').connect([sim.leader!.clientUrl])

@@ -54,7 +54,6 @@ function receive(components: MemberComponents, batch: PeerBatch): void {
   const { messages, from, peerUrls, space } = batch
   components.peers.recordContact(from, peerUrls)
   if (space !== undefined) components.spaceManager.receiveReport(from, space)
-  components.revisionSampler.onReceived(messages)
   if (messages.length > 0) components.raft.step(extractRaftMessages(components, messages))
 }
 

@@ -91,7 +91,8 @@ export class MemberRaftEvents implements RaftEvents {
   }
 
   onReadConfirmed(context: number, index: number): void {
-    this.#components.reads.onConfirmed(context, index)
+    if (context < 0) this.#components.revisionSampler.onReadConfirmed(context, index)
+    else this.#components.reads.onConfirmed(context, index)
   }
 
   onLeadershipChanged(): void {

@@ -1,11 +1,14 @@
 /**
  * Notes on each heartbeat tick which revisions are new. Log entries have no times, so a member dates
- * a revision only if it saw shortly before that the entry was not committed yet. It leaves out all
+ * a revision only with proof that its entry was not committed a moment ago. It leaves out all
  * others, such as those that it replays at a start, receives in a snapshot, or catches up on.
+ *
+ * A leader has that proof for the entries that it appends. A follower cannot see how long a message
+ * was under way, so it asks for a read index once per election timeout.
  */
 
 import type { Clock } from '../../../client/host/clock.js'
-import { type Entry, type Message, MessageType } from '../../../client/wire/generated/raft.js'
+import type { Entry } from '../../../client/wire/generated/raft.js'
 import type { RaftDriver } from '../raft-driver.js'
 import { RevisionMap } from './revision-map.js'
 import type { RevisionMapStore } from './revision-map-file.js'
@@ -13,14 +16,15 @@ import type { RevisionMapStore } from './revision-map-file.js'
 /** A crash loses the samples of up to this many milliseconds. */
 const SAVE_INTERVAL_MS = 5_000
 
-/** Shortest time between two {@link LeaderCommit}s of a term, which bounds their number. */
-const COMMIT_INTERVAL_MS = 50
-
-/** The leader of `term` had committed no entry beyond `index` at the monotonic time `atMs`. */
-interface LeaderCommit {
-  readonly term: number
-  readonly index: number
+/** The entries beyond `index` were committed after the monotonic time `atMs`. */
+interface Proof {
   readonly atMs: number
+  /** Infinite while the read index is awaited. */
+  index: number
+  /** If set, the proof holds only for entries of this term, in which this member led. */
+  readonly term?: number
+  /** Identifies the request for the read index. */
+  readonly context?: number
 }
 
 /** Options for {@link RevisionSampler}. */
@@ -29,7 +33,7 @@ export interface RevisionSamplerOptions {
   readonly electionTimeoutMs: number
   /** Undefined if the map is kept only in memory. */
   readonly file: RevisionMapStore | undefined
-  readonly raft: Pick<RaftDriver, 'status' | 'isInstalling'>
+  readonly raft: Pick<RaftDriver, 'status' | 'isInstalling' | 'readIndex'>
   readonly revision: () => number
 }
 
@@ -37,21 +41,20 @@ export interface RevisionSamplerOptions {
 export class RevisionSampler {
   readonly map: RevisionMap
   readonly #options: RevisionSamplerOptions
-  /** Longest silence or backlog after which times are still recorded. It covers an election. */
+  /** Greatest age of a proof that still dates a revision. It covers an election. */
   readonly #delayMaxMs: number
   /** The end of the log at the start. Until it is applied, the map may be ahead of the store. */
   readonly #replayIndex: number
   /** The revisions up to this one have been recorded or left out. */
   #revision: number
   /** Those of the last `#delayMaxMs`, oldest first. */
-  #commits: LeaderCommit[] = []
-  #hasHeardLeader = false
+  #proofs: Proof[] = []
+  /** Negative, unlike the contexts of clients' reads. */
+  #nextContext = -1
   // The following times are monotonic.
   /** The entries since the last sample were committed after this time. Undefined without any. */
   #committedAfterMs: number | undefined
-  #heardAtMs: number | undefined
-  /** Until then, all messages may have waited in a buffer during a silence. */
-  #recoveringUntilMs = Number.NEGATIVE_INFINITY
+  #askedAtMs = Number.NEGATIVE_INFINITY
   #sampledAtMs: number
   #savedAtMs: number
 
@@ -65,30 +68,23 @@ export class RevisionSampler {
     this.#sampledAtMs = this.#savedAtMs
   }
 
-  /** Notes what messages from a peer say about the leader's progress. */
-  onReceived(messages: readonly Message[]): void {
-    for (const { type, term, commit } of messages) {
-      // A heartbeat does not show whether this member is behind: its commit index is capped at
-      // the end of this member's log.
-      if (type === MessageType.APPEND) this.#addCommit(term, commit)
-      if (type === MessageType.APPEND || type === MessageType.HEARTBEAT) this.#hasHeardLeader = true
-    }
-  }
-
-  /** Lets a new leader date its first entries, which no silence before its election can delay. */
+  /** Gets the first proof under a new leader. */
   onLeadershipChanged(): void {
     const { role, term, commit } = this.#options.raft.status
-    if (role !== 'leader') return
-    this.#heardAtMs = this.#sampledAtMs
-    this.#recoveringUntilMs = Number.NEGATIVE_INFINITY
-    this.#addCommit(term, commit)
+    if (role === 'leader') this.#proofs.push({ term, index: commit, atMs: this.#sampledAtMs })
+    else this.#askForReadIndex()
+  }
+
+  /** Completes the proof for which the read index with this context was requested. */
+  onReadConfirmed(context: number, index: number): void {
+    const proof = this.#proofs.find((one) => one.context === context)
+    if (proof !== undefined) proof.index = index
   }
 
   /** Leaves out the revision of an entry that may have been committed long ago. */
   onApplied({ term, index }: Entry): void {
-    // The commit index of a later leader proves nothing: it may lag behind that of an earlier one.
-    this.#committedAfterMs ??= this.#commits.findLast(
-      (commit) => commit.term === term && commit.index < index,
+    this.#committedAfterMs ??= this.#proofs.findLast(
+      (proof) => proof.index < index && (proof.term ?? term) === term,
     )?.atMs
     if (this.#committedAfterMs === undefined) this.skip()
   }
@@ -98,12 +94,17 @@ export class RevisionSampler {
     this.#revision = this.#options.revision()
   }
 
-  /** Takes a sample, and saves the map if that is due. */
+  /** Takes a sample, renews the proof, and saves the map if that is due. */
   onTick(): void {
-    const { clock, file } = this.#options
+    const { clock, file, raft, electionTimeoutMs } = this.#options
     this.sample()
-    if (file === undefined || clock.now() - this.#savedAtMs < SAVE_INTERVAL_MS) return
-    this.#savedAtMs = clock.now()
+    const nowMs = clock.now()
+    this.#proofs = this.#proofs.filter(({ atMs }) => atMs >= nowMs - this.#delayMaxMs)
+    const { role, term, lastIndex } = raft.status
+    if (role === 'leader') this.#proofs.push({ term, index: lastIndex, atMs: nowMs })
+    else if (nowMs - this.#askedAtMs >= electionTimeoutMs) this.#askForReadIndex()
+    if (file === undefined || nowMs - this.#savedAtMs < SAVE_INTERVAL_MS) return
+    this.#savedAtMs = nowMs
     void file.save()
   }
 
@@ -115,35 +116,21 @@ export class RevisionSampler {
     const oldestMs = nowMs - this.#delayMaxMs
     if (this.#committedAfterMs === undefined || this.#committedAfterMs < oldestMs) this.skip()
     const revision = this.#options.revision()
-    const { role, term, commit, applied } = raft.status
-    const isUnrecorded = applied >= this.#replayIndex && revision !== this.map.lastRevision
+    const isUnrecorded =
+      raft.status.applied >= this.#replayIndex && revision !== this.map.lastRevision
     if (revision > this.#revision || isUnrecorded)
       this.map.add(this.#revision + 1, revision, clock.wall())
     this.#revision = revision
     this.#committedAfterMs = undefined
-
     this.#sampledAtMs = nowMs
-    this.#commits = this.#commits.filter(({ atMs }) => atMs >= oldestMs)
-    this.#checkSilence(nowMs)
-    if (role === 'leader') this.#addCommit(term, commit)
   }
 
-  /** Distrusts messages, and this member's own leadership, during and just after a long silence. */
-  #checkSilence(nowMs: number): void {
-    const { raft, electionTimeoutMs } = this.#options
-    const { role, confState } = raft.status
-    const isAlone = role === 'leader' && confState.voters.length === 1
-    const isSilent = !isAlone && nowMs - (this.#heardAtMs ?? nowMs) > this.#delayMaxMs
-    if (isSilent) this.#recoveringUntilMs = nowMs + electionTimeoutMs
-    if (this.#hasHeardLeader || role === 'leader') this.#heardAtMs = nowMs
-    this.#hasHeardLeader = false
-  }
-
-  /** Uses the time of the last sample, because this process may have been paused since then. */
-  #addCommit(term: number, index: number): void {
-    const atMs = this.#sampledAtMs
-    const last = this.#commits.at(-1)
-    if (last?.term === term && atMs - last.atMs < COMMIT_INTERVAL_MS) return
-    if (atMs >= this.#recoveringUntilMs) this.#commits.push({ term, index, atMs })
+  #askForReadIndex(): void {
+    const { clock, raft } = this.#options
+    if (raft.status.leader === 0n) return
+    const context = this.#nextContext--
+    this.#askedAtMs = clock.now()
+    this.#proofs.push({ context, index: Number.POSITIVE_INFINITY, atMs: this.#askedAtMs })
+    raft.readIndex(context)
   }
 }

@@ -310,12 +310,7 @@ export class SimulationRun {
     const { faults, member } = this.#plan
     // A step of a wall clock makes one time stand for two moments.
     if (different !== undefined || faults.wallStep !== null) return different
-    const { links } = this.#simulation.network
-    const timed = members.map((one) => ({
-      ...one,
-      delayMs: Math.max(0, ...links.map((link) => (link.to === one.name ? link.delayMsMax : 0))),
-    }))
-    return this.#checkers.times.check(timed, member.electionTimeoutMs)
+    return this.#checkers.times.check(members, member.electionTimeoutMs)
   }
 
   #createResult(): SimulationResult {

@@ -14,13 +14,6 @@ interface MachineClock {
   readonly clock: { wall(): number }
 }
 
-interface TimedMember {
-  readonly name: string
-  readonly map: RevisionMap
-  /** The longest delay of a message to the member, which it cannot see. Default: 0. */
-  readonly delayMs?: number
-}
-
 /** Records when revisions are written, and checks the members' maps against that. */
 export class RevisionTimesChecker {
   readonly #listMachines: () => readonly MachineClock[]
@@ -43,9 +36,12 @@ export class RevisionTimesChecker {
   }
 
   /** Returns the first answer that is further off than the manual allows. */
-  check(members: readonly TimedMember[], electionTimeoutMs: number): Violation | undefined {
-    for (const { name, map, delayMs = 0 } of members) {
-      const message = this.#findWrongAnswer(name, map, 2_000 + 2 * electionTimeoutMs + delayMs)
+  check(
+    members: readonly { readonly name: string; readonly map: RevisionMap }[],
+    electionTimeoutMs: number,
+  ): Violation | undefined {
+    for (const { name, map } of members) {
+      const message = this.#findWrongAnswer(name, map, 2_000 + 2 * electionTimeoutMs)
       if (message !== undefined) return { rule: 'revision times', message: `${name} ${message}` }
     }
     return undefined

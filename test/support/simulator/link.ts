@@ -71,8 +71,6 @@ export class Link implements LinkSettings {
   breaks: number
   clogUntilMs: number
   refuse: boolean
-  /** Longest time for which latency or a replay has delayed a message, in milliseconds. */
-  delayMsMax = 0
   #cut: boolean
   readonly #waiters = new Set<LinkWaiter>()
 

@@ -50,7 +50,6 @@ export class Pipe implements LinkWaiter {
     if (this.#closed) return
     const dueMs = Math.max(this.#lastDueMs, this.#clock.now() + this.link.drawLatencyMs())
     this.#lastDueMs = dueMs
-    this.link.delayMsMax = Math.max(this.link.delayMsMax, dueMs - this.#clock.now())
     this.#items.push({ dueMs, arrive })
     if (this.#timer === undefined && !this.#isBlocked && !this.#isDelivering) this.#arm(dueMs)
   }

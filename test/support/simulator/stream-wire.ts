@@ -59,7 +59,6 @@ export class StreamWire<Request, Response> implements Wire {
     const renewals = network.renewals(link.from)
     const deliverLater = (afterMs: number, batch: Uint8Array) =>
       clock.after(afterMs, () => {
-        link.delayMsMax = Math.max(link.delayMsMax, afterMs)
         if (!link.cut && network.renewals(link.from) === renewals)
           raftStreams.get(link)?.arrive(batch, false)
       })
