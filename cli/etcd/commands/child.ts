@@ -17,17 +17,22 @@ const NOT_EXECUTABLE = 126
  * Runs a command that inherits the standard streams. Resolves with its exit code. On Windows, it may
  * be a batch file, as `npm` is.
  *
- * @param onStart receives the process.
+ * @param options `detached` gives the process its own group, and `onStart` receives the process.
  * @throws {CliError} if the command cannot be started or is killed by a signal.
  */
 export function runChild(
   command: readonly string[],
   env: Readonly<Record<string, string>>,
-  onStart?: (child: ChildProcess) => void,
+  options: { readonly detached?: boolean; readonly onStart?: (child: ChildProcess) => void } = {},
 ): Promise<number> {
   const [program = '', ...args] = command
+  const { detached = false, onStart } = options
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...env } })
+    const child = spawn(program, args, {
+      stdio: 'inherit',
+      detached,
+      env: { ...process.env, ...env },
+    })
     onStart?.(child)
     child.once('error', (error: NodeJS.ErrnoException) => {
       const reason = error.code === 'ENOENT' ? 'executable file not found in $PATH' : error.message

@@ -14,8 +14,8 @@ export const TTL_SECONDS_DEFAULT = 60
  * Runs `lock`. Uses the same keys as etcdctl, so that a lock held by one tool also excludes the
  * other.
  *
- * A command gets the lock's key in ETCD_LOCK_KEY and the fencing token in ETCD_LOCK_REV. A signal or
- * the loss of the lock ends all that it has started. `lock` exits with the command's exit code.
+ * A command gets the lock's key in ETCD_LOCK_KEY and the fencing token in ETCD_LOCK_REV. `lock`
+ * exits with the command's exit code. {@link runLockedCommand} says which signals the command gets.
  */
 export const lock: Action<{ readonly ttl?: number }> = async (context, args, { ttl = 10 }) => {
   const [name, ...command] = args

@@ -1,26 +1,28 @@
-/** Runs the command of `conclave lock`, and decides when it must end. */
+/** Runs the command of `conclave lock`, and passes signals on to it. */
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
-import { setTimeout } from 'node:timers/promises'
-import { CliError } from '../../core/cli-error.js'
-import { onShutdownSignals, waitForAnyAbort } from '../../core/interruption.js'
-import { runChild, SAME_SIGNAL_MS, terminate, toExitCode } from './child.js'
-import type { ListedProcess } from './process-list.js'
-import { ProcessTree } from './process-tree.js'
+import type { ChildProcess } from 'node:child_process'
+import { closeSync, openSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { onShutdownSignals } from '../../core/interruption.js'
+import { hasShell } from '../../members/proc/shell.js'
+import { Watchdog } from '../../members/proc/watchdog.js'
+import { runChild, terminate } from './child.js'
 
-const POLL_INTERVAL_MS = 100
-/** Time for a signal to the process group to end the {@link GroupProbe}, in milliseconds. */
-const PROBE_MS = 200
-/** Time until a warning names the processes that have not ended, in milliseconds. */
-const WARN_MS = 3_000
-const NAMED_PROCESSES_MAX = 10
+const IS_WINDOWS = process.platform === 'win32'
+/** Time from the loss of the lock, or the end of this process, until SIGKILL, in milliseconds. */
+const KILL_MS = 10_000
+const POLL_INTERVAL_MS = 50
+/** The signals that programs send, besides those of {@link onShutdownSignals}. */
+const OTHER_SIGNALS = IS_WINDOWS ? [] : (['SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGALRM'] as const)
+/** A terminal sends these to the command itself, and many programs exit at once on a second one. */
+const KEY_SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGQUIT', 'SIGBREAK']
 
 /**
- * Runs a command like {@link runChild}. After a signal to this process, or to the command, or once
- * `lost` aborts, it settles only when all processes of the command have ended. They may take their
- * time, unless the lock is lost or a signal is repeated. A command that finishes by itself may leave
- * processes behind.
+ * Runs a command like {@link runChild}, in its own process group. The group gets each signal that
+ * this process gets, and SIGTERM if `lost` aborts or a signal kills the command. The call then
+ * settles only when the group is empty. SIGKILL follows 10 s after `lost` has aborted.
+ *
+ * With a controlling terminal, and on Windows, the command takes the place of the group.
  */
 export async function runLockedCommand(
   command: readonly string[],
@@ -28,145 +30,74 @@ export async function runLockedCommand(
   lost: AbortSignal,
 ): Promise<number> {
   lost.throwIfAborted()
-  const isWindows = process.platform === 'win32'
-  // The name is unique, so that a nested `lock` keeps the variable of the outer one.
-  const variable = `LOCKED_BY_CONCLAVE_${randomBytes(8).toString('hex')}`
-  let probe = isWindows ? undefined : new GroupProbe()
-  const [stopping, done] = [new AbortController(), new AbortController()]
-  /** Aborts when the command must get SIGTERM. After Ctrl-C, the command decides whether to end. */
-  const requested = new AbortController()
-  const lastAtMs = new Map<NodeJS.Signals, number>()
+  const hasGroup = !IS_WINDOWS && !hasTerminal()
+  const sent = new Set<NodeJS.Signals>()
+  const done = new AbortController()
   let child: ChildProcess | undefined
-  let tree: ProcessTree | undefined
-  let repeated: NodeJS.Signals | undefined
-  let classified = Promise.resolve()
-  let exitedAtMs: number | undefined
-  /** Whether a signal has come to this process alone. */
-  let isAddressed = false
-  let wake = () => {}
+  let watchdog: Watchdog | undefined
+  let killTimer: NodeJS.Timeout | undefined
 
-  const request = () => {
-    if (isWindows && !requested.signal.aborted && child) terminate(child)
-    requested.abort()
-    stopping.abort()
+  const send = (signal: NodeJS.Signals) => {
+    if (child?.pid === undefined) return
+    sent.add(signal)
+    if (hasGroup) signalGroup(child.pid, signal)
+    else terminate(child, signal)
   }
-  const force = () => {
-    tree?.force()
-    request()
+  const forward = (signal: NodeJS.Signals) => {
+    if (hasGroup || !KEY_SIGNALS.includes(signal)) send(signal)
   }
-  const classify = async (name: NodeJS.Signals, isRepeated: boolean) => {
-    const [atMs, wasRunning] = [Date.now(), exitedAtMs === undefined]
-    const hasKey = name !== 'SIGTERM' && name !== 'SIGHUP'
-    const isForGroup = (await probe?.hasReceived(name)) ?? hasKey
-    if (probe?.hasEnded && !done.signal.aborted) probe = new GroupProbe()
-    if (isForGroup) tree?.recordGroupSignal(name, atMs)
-    else isAddressed = true
-    // Ctrl-C belongs to a command that still runs, however often it is pressed.
-    const isCommandsKey = isForGroup && hasKey && wasRunning && !tree?.hasMissedSignal
-    if (isRepeated && name !== 'SIGHUP' && !isCommandsKey) {
-      repeated = name
-      force()
-    } else if (isForGroup && name !== 'SIGTERM') stopping.abort()
-    else request()
-    wake()
+  const onLost = () => {
+    send('SIGTERM')
+    killTimer = setTimeout(() => send('SIGKILL'), KILL_MS)
   }
-  const onSignal = (name: NodeJS.Signals) => {
-    const atMs = lastAtMs.get(name)
-    if (atMs !== undefined && performance.now() - atMs < SAME_SIGNAL_MS) return
-    lastAtMs.set(name, performance.now())
-    classified = classify(name, atMs !== undefined)
-  }
-  lost.addEventListener('abort', force, { signal: done.signal })
-  onShutdownSignals(onSignal, done.signal)
-  process.on('SIGQUIT', onSignal)
-
-  const exited = runChild(command, { ...env, [variable]: '1' }, (started) => {
+  const onStart = (started: ChildProcess) => {
     child = started
-    if (!isWindows && started.pid !== undefined) tree = new ProcessTree(started, variable)
-  })
-  const ended = exited
-    .catch(() => {})
-    .then(() => {
-      exitedAtMs = performance.now()
-    })
-  // A program such as a SQL shell goes on after Ctrl-C, and finishes later.
-  const hasFinished = () =>
-    !requested.signal.aborted &&
-    typeof child?.exitCode === 'number' &&
-    [...lastAtMs.values()].every(
-      (atMs) => child?.exitCode === 0 && (exitedAtMs ?? 0) - atMs >= SAME_SIGNAL_MS,
-    )
-  // SIGTERM to the group may be the script's own `kill 0`: Node does not tell who sent a signal.
-  const keepsDaemons = () =>
-    !lost.aborted &&
-    !isAddressed &&
-    [...lastAtMs.keys()].every(
-      (name) => name === 'SIGTERM' || (name === 'SIGINT' && child?.exitCode === 0),
-    )
-  const endedOrRequested = Promise.race([ended, waitForAnyAbort(requested.signal)])
-  let warnAtMs = Number.POSITIVE_INFINITY
-  void endedOrRequested.then(() => {
-    warnAtMs = performance.now() + WARN_MS
-  })
+    if (hasGroup && started.pid !== undefined && hasShell())
+      watchdog = new Watchdog(started.pid, KILL_MS, warnWithoutWatchdog)
+  }
+  lost.addEventListener('abort', onLost, { signal: done.signal })
+  onShutdownSignals(forward, done.signal)
+  for (const signal of OTHER_SIGNALS) process.on(signal, forward)
   try {
-    await Promise.race([ended, waitForAnyAbort(stopping.signal)])
-    // The end of the command can be reported before the signal that this process received with it.
-    if (child?.signalCode && lastAtMs.size === 0) await setTimeout(PROBE_MS)
-    for (; tree; await setTimeout(POLL_INTERVAL_MS)) {
-      await classified
-      if (hasFinished()) break
-      const left = await tree.stop({ command: !requested.signal.aborted, daemons: keepsDaemons() })
-      if (left === undefined) break
-      // A supervisor may have sent SIGINT to every process, and the command may be cleaning up.
-      if (tree.hasMissedSignal && (lastAtMs.has('SIGHUP') || lastAtMs.has('SIGQUIT'))) request()
-      if (left.length > 0 && performance.now() >= warnAtMs) {
-        warnAtMs = Number.POSITIVE_INFINITY
-        process.stderr.write(describeWait(left))
-      }
-      await new Promise<void>((resolve) => {
-        wake = resolve
-        void endedOrRequested.then(resolve)
-      })
-    }
-    if (repeated) throw new CliError(toExitCode(repeated), `stopped by a second ${repeated}`)
-    return await exited
+    return await runChild(command, env, { detached: hasGroup, onStart })
   } finally {
+    if (hasGroup && child?.pid !== undefined) {
+      // If our SIGTERM has killed the command, the rest of the group has it too.
+      const { signalCode } = child
+      if (signalCode !== null && !(signalCode === 'SIGTERM' && sent.has(signalCode)))
+        send('SIGTERM')
+      // What outlasts SIGKILL is a zombie or belongs to another user, and may stay forever.
+      while (sent.size > 0 && !sent.has('SIGKILL') && signalGroup(child.pid, 0))
+        await sleep(POLL_INTERVAL_MS)
+    }
+    watchdog?.cancel()
+    clearTimeout(killTimer)
     done.abort()
-    process.off('SIGQUIT', onSignal)
-    probe?.close()
+    for (const signal of OTHER_SIGNALS) process.off(signal, forward)
   }
 }
 
-function describeWait(left: readonly ListedProcess[]): string {
-  const named = left.slice(0, NAMED_PROCESSES_MAX)
-  const names = named.map(({ name, pid }) => `${JSON.stringify(name)} (PID ${pid})`).join(', ')
-  const more = left.length > named.length ? ` and ${left.length - named.length} more` : ''
-  return `Warning: waiting for the end of ${names}${more}. To end them now, run "kill -KILL ${named.map(({ pid }) => pid).join(' ')}".\n`
+/** Whether this process has a controlling terminal, even if its streams are redirected. */
+function hasTerminal(): boolean {
+  try {
+    closeSync(openSync('/dev/tty', 'r'))
+    return true
+  } catch {
+    return false
+  }
 }
 
-/**
- * An idle process in this process group. A signal that ends it has gone to the whole group, as one
- * from a terminal or from `timeout` does, and so the command has received it too.
- */
-class GroupProbe {
-  // Without the limit, SIGQUIT would leave a core file.
-  readonly #process = spawn('sh', ['-c', 'ulimit -c 0; exec cat'], {
-    stdio: ['pipe', 'ignore', 'ignore'],
-  }).on('error', () => {})
-  readonly #ended = new Promise((resolve) => this.#process.once('exit', resolve))
-
-  get hasEnded(): boolean {
-    return this.#process.exitCode !== null || this.#process.signalCode !== null
+/** Returns whether the group has a process, even one that this user may not signal. */
+function signalGroup(groupId: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(-groupId, signal)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
   }
+}
 
-  /** Returns undefined if the probe could not be started, or an earlier signal has ended it. */
-  async hasReceived(signal: NodeJS.Signals): Promise<boolean | undefined> {
-    await Promise.race([this.#ended, setTimeout(PROBE_MS)])
-    if (this.#process.signalCode === signal) return true
-    return this.hasEnded ? undefined : false
-  }
-
-  close(): void {
-    this.#process.stdin?.destroy()
-  }
+function warnWithoutWatchdog({ message }: Error): void {
+  process.stderr.write(
+    `Warning: could not start the watchdog (${message}). If conclave is killed, end the command yourself.\n`,
+  )
 }
