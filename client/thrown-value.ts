@@ -24,12 +24,12 @@ export function isError(value: unknown): value is Error {
   }
 }
 
-/** Returns the message of an error, or the contents of any other value, without URLs' passwords. */
+/** Returns the message of an error, or the contents of any other value, without secrets. */
 export function messageOf(thrown: unknown): string {
   return hidePasswords(readMessage(thrown))
 }
 
-/** Like {@link messageOf}, but with the passwords of URLs. */
+/** Like {@link messageOf}, but with the secrets. */
 export function readMessage(thrown: unknown): string {
   if (typeof thrown === 'string') return thrown
   const message = readProperty(thrown, 'message')

@@ -232,7 +232,7 @@ function readEnvironmentUser(settings: EnvironmentVariables): Credentials | unde
     return { username: user.value.slice(0, colon), password: user.value.slice(colon + 1) }
   const other = user.name.replace(/USER$/, 'PASSWORD')
   throw invalidArgument(
-    `The environment variable ${user.name} needs a password: write name:password, or set ${other}.`,
+    `The environment variable ${user.name} needs a password. Write name:password, or set ${other}.`,
   )
 }
 

@@ -4,8 +4,8 @@
  * The role of a service covers that folder in every version, and no name of `once` contains `@`.
  */
 
-import { hideStoredPasswords } from '../core/failure-record.js'
 import { PROBLEM_KINDS, type Problem } from '../core/problems.js'
+import { hideOldSecrets, markHidden } from '../core/stored-secrets.js'
 
 /** Upper bound on the problems of one instance. */
 const PROBLEMS_MAX = 20
@@ -17,13 +17,15 @@ export function toProblemFolder(scope: string): string {
 
 /** Returns the value to store; empty without problems. */
 export function encodeProblems(problems: readonly Problem[]): string {
-  return problems.length === 0 ? '' : JSON.stringify(problems.slice(0, PROBLEMS_MAX))
+  return problems.length === 0
+    ? ''
+    : JSON.stringify(problems.slice(0, PROBLEMS_MAX).map(markHidden))
 }
 
 /** Leaves out what this version does not understand. */
 export function parseProblems(text: string): Problem[] {
   try {
-    return JSON.parse(text).filter(isProblem).slice(0, PROBLEMS_MAX).map(hideStoredPasswords)
+    return JSON.parse(text).filter(isProblem).slice(0, PROBLEMS_MAX).map(hideOldSecrets)
   } catch {
     return []
   }

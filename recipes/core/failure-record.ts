@@ -8,14 +8,10 @@ const CAUSE_CHARS_MAX = 300
 const NAME_CHARS_MAX = 100
 const SHORT_CHARS_MAX = 100
 const STACK_CHARS_MAX = 2_000
-/** Length of the start of a text that is searched for passwords before the text is shortened. */
+/** Length of the start of a text that is searched for secrets before the text is shortened. */
 const SEARCHED_CHARS_MAX = 20_000
 /** Upper bound on the number of causes that are kept. */
 const CAUSES_MAX = 8
-/** The fields of stored records that can hold the text of a failure. */
-const FAILURE_FIELDS = ['error', 'failure', 'note', 'log']
-/** Levels from such a field to its deepest text, as in `failure.causes[0].message`. */
-const FAILURE_DEPTH = 3
 
 /** One error in a chain of causes. */
 export interface FailureCause {
@@ -38,7 +34,7 @@ export interface Failure extends FailureCause {
   readonly causes?: readonly FailureCause[]
 }
 
-/** Records any thrown value, without the passwords of URLs. Never throws. */
+/** Records any thrown value, without its secrets. Never throws. */
 export function recordFailure(thrown: unknown): Failure {
   const stack = readFrames(thrown)
   const causes = listCauses(thrown).map((cause) => recordCause(cause, CAUSE_CHARS_MAX))
@@ -65,24 +61,6 @@ export function formatFailure(failure: Failure): string {
 export function shortenFailure({ stack: _stack, causes = [], ...rest }: Failure): Failure {
   const text = formatFailure({ message: rest.message, causes })
   return { ...rest, message: truncate(text, SHORT_CHARS_MAX) }
-}
-
-/** Hides the passwords in the failure texts of a stored record. Releases up to 0.5 have stored them. */
-export function hideStoredPasswords<T>(record: T): T {
-  let result = record
-  for (const field of FAILURE_FIELDS) {
-    const value = readProperty(record, field)
-    if (value !== undefined) result = { ...result, [field]: hideNested(value, FAILURE_DEPTH) }
-  }
-  return result
-}
-
-function hideNested(value: unknown, depth: number): unknown {
-  if (typeof value === 'string') return hidePasswords(value)
-  if (typeof value !== 'object' || value === null || depth === 0) return value
-  const hide = (one: unknown) => hideNested(one, depth - 1)
-  if (Array.isArray(value)) return value.map(hide)
-  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, hide(one)]))
 }
 
 function formatCause({ name, message, code }: FailureCause): string {

@@ -3,7 +3,7 @@
 import type { KeyValue } from '../../client/index.js'
 import { readProperty } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
-import { hideStoredPasswords } from '../core/failure-record.js'
+import { hideOldSecrets } from '../core/stored-secrets.js'
 import { Cron } from '../cron/cron.js'
 import { DROP_CAUSES, type DroppedTicks, toDroppedTicks } from '../cron/store/dropped-ticks.js'
 import { FAILURES } from '../cron/store/history.js'
@@ -282,7 +282,7 @@ function parseRun(kv: KeyValue): RunRecord[] {
 
 function parseValue(kv: KeyValue): unknown {
   try {
-    return hideStoredPasswords(kv.json())
+    return hideOldSecrets(kv.json())
   } catch (error) {
     if (hasCode(error, 'invalid-value')) return undefined
     throw error

@@ -9,7 +9,7 @@ import { waitFor } from '../support/processes/process-cluster.js'
 import { runInProcess } from '../support/tools/own-command.js'
 
 const URL = 'postgres://shop:s3cret@db/shop'
-const HIDDEN = 'postgres://shop:***@db/shop'
+const HIDDEN = 'postgres://***@db/shop'
 
 let server: Server
 beforeAll(async () => {
@@ -53,7 +53,14 @@ test('jobs, items and leaders hide it, also in records that an earlier release h
     const stored = await listFailures()
     expect(JSON.stringify([lines, stored.map((kv) => kv.text())])).not.toContain('s3cret')
 
-    for (const kv of stored) await client.kv.put(kv.key, kv.text().replaceAll(HIDDEN, URL))
+    for (const kv of stored)
+      await client.kv.put(
+        kv.key,
+        kv
+          .text()
+          .replaceAll(HIDDEN, URL)
+          .replace(/,"hidden":\d+/g, ''),
+      )
     for (const command of ['doctor', 'cron history shop/dump', 'queue dead mails', 'leaders']) {
       const args = [...command.split(' '), '-w=json', `--endpoints=${server.clientUrls}`]
       const { stdout, stderr } = await runInProcess(args)

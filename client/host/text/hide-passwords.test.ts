@@ -1,52 +1,120 @@
-/** Which parts of a text count as passwords. */
+/** Which parts of a text count as secrets. */
 
 import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
 import { hidePasswords } from './hide-passwords.js'
 
+const RUNS = { seed: 98, numRuns: 5_000 }
+
+/** The secrets are between `«` and `»`. */
 test.each([
-  ['postgres://shop:', 's3cret', '@db/shop'],
-  ['redis://:', 's3cret', '@cache:6379'],
-  ['amqp://shop:', 'a@b/c%2F:#?', '@broker, as ann@example.com says'],
-  ['amqp://shop:', '/s3cret', '@broker'],
-  ['amqp://shop:', '123abc', '@[::1]:5672'],
-  ['postgres://shop@server:', 's3cret', '@db'],
-  ['https://shop:', 's3cret', '@registry/@scope/name?mail=a@b'],
-  ['{"url":"redis://u:', 's3cret', '@cache","mail":"a@b"}'],
-  ['http://a:1,http://u:', 's3cret', '@b:2'],
-  ["'postgres://db/shop?user=a&password=", 's3cret', "'."],
-  ['postgres://db/shop?sslPassword=', 's3cret', '&ssl=1'],
-  ['jdbc:sqlserver://db;password=', 's3cret', '; caused by'],
-  ['https://u:', 's3@cret', '@api/users/bob@example.com'],
-  ['https://', 'key_1', ':@api/users/bob@example.com'],
-  ['git+https://', 'token_0123456789abcdef', '@host/repo'],
-  ['cut: postgres://shop:', 's3c', '…'],
-])('hides the password in %s%s%s', (before, password, after) => {
-  const hidden = `${before}***${after}`
-  expect(hidePasswords(before + password + after)).toBe(hidden)
+  'postgres://«shop:s3cret»@db/shop',
+  'redis://«:s3cret»@cache:6379',
+  'ssh://«git»@host:22/repo',
+  'amqp://«shop:a@b/c%2F:#»@broker, as ann@example.com says',
+  'postgres://«a:12345/x»@db',
+  'http://«host:8080/a»@b',
+  'https://«u:p@h/?mail=a@b»&token=«x»',
+  '{"url":"redis://«u:s3cret»@cache","mail":"a@b"}',
+  'http://a/x,http://«u:s3cret»@b:2',
+  "'https://api/v1?page=«7»&sig=«a=;#»&empty=&debug=«true»'.",
+  'https://api/?«token» and https://app/#access_token=«x»&state=«y»',
+  'jdbc:sqlserver://db;password=«s3cret»; caused by',
+  'cut: postgres://«shop:s3/c»…',
+  "'https://«key_1»'... 9 more characters",
+  'host=db password=«pw» user=a',
+  'PGPASSWORD=«a&b;c» psql',
+  'Server=db;Pwd=«a,b»;Database=shop',
+  'id=17&client_secret=«truely»&state=paid',
+  'passwd = "«a \\" b»" and secret=\'«open quote»',
+  '{"password":"«a b»","dbSecret": «17», "user":"ann"}',
+  '"{\\"password\\":\\"«a \\\\\\" b»\\",\\"user\\":\\"ann\\"}"',
+  "{ password: '«a b»', 'x-secret': '«c»' }",
+  'X-Client-Secret: «abc»',
+  'Command failed: mysql --password «abc» shop',
+])('hides the secrets of %s', (marked) => {
+  const hidden = marked.replace(/«.*?»/g, '***')
+  expect(hidePasswords(marked.replace(/[«»]/g, ''))).toBe(hidden)
   expect(hidePasswords(hidden)).toBe(hidden)
 })
 
-test.each([
-  'http://host:8080/a@b',
-  'http://[::1]:8080/a:b@c',
-  'mongodb://a:1,b:2/shop?appName=a@b',
+const ORDINARY = [
+  'checked=40;pass=38;fail=2;skipped=0',
+  'bad row: id=17&has_password=false&state=paid',
+  '{"isSecret":true,"hasPassword":"false"}',
+  'password_length=8 secrets=3',
+  'password authentication failed. Is it right?',
+  "Could not acquire lock 'rotate-secret': the session expired.",
+  'https://api/users/bob@example.com',
+  'http://vault-secret:8200/v1/docs#intro',
   '    at run (file:///x/@scope/y.js:1:2)',
-  '    at run (file://C:/x/@scope/y.js:1:2)',
   'mailto:ann@example.com or http://host:80 for bob@example.com',
-  'ssh://git@host:22/repo',
-  'https://ann@host/repo',
-  'mysql://root:@db',
-  'docker://image:1.2a@sha256:abc',
-  'http://host:80…',
-  'http://host/?compass=north',
-])('leaves %s as it is', (text) => {
-  expect(hidePasswords(text)).toBe(text)
+  'http://host:80/a/long/pa…',
+]
+
+const toText = (parts: readonly string[], minLength = 0) =>
+  fc.array(fc.constantFrom(...parts), { minLength, maxLength: 12 }).map((all) => all.join(''))
+const sentence = fc.array(fc.constantFrom(...ORDINARY), { maxLength: 3 }).map((a) => a.join(' '))
+/** A secret starts and ends with `§`, which no other text has. */
+const toSecret = (characters: string) => toText([...`§a1${characters}`]).map((text) => `§${text}§`)
+const SIGNS = '!#$%()*+,-./:<>?@[]^_{|}~'
+const name = fc.constantFrom('password', 'DB_PASSWD', 'Pwd', 'client.secret')
+const withSecret = fc.oneof(
+  fc
+    .tuple(toSecret('.-%'), toSecret(`${SIGNS}&;='"`), toSecret(`${SIGNS};='"`))
+    .chain(([user, password, value]) =>
+      fc.constantFrom(
+        `https://${user}@host/a`,
+        `db://${user}:${password}@host:1/a?b=${value}&c=${value}`,
+        `db://a:1/${password}@host`,
+        `https://host:1?a=${value}`,
+      ),
+    )
+    .filter((text) => !text.includes('","')),
+  fc
+    .tuple(name, fc.constantFrom('=', ' = ', ': '), toSecret(`${SIGNS}&;'"`))
+    .map((parts) => parts.join('')),
+  fc
+    .tuple(name, toSecret(`${SIGNS}&;='"\\ \n`))
+    .map(([key, value]) => JSON.stringify({ [key]: value }))
+    .chain((json) => fc.constantFrom(json, JSON.stringify(json))),
+)
+
+test('ordinary text stays', () => {
+  fc.assert(
+    fc.property(sentence, (text) => hidePasswords(text) === text),
+    RUNS,
+  )
 })
 
-test.each(['://', 'a', ':', '@', '?', '?a', ';pwd=', '.', '1', ',a:1', '…', ' ', 'a://a:'])(
-  'a long run of %j does not take quadratic time',
+test('no secret survives, and the text around it stays', () => {
+  const property = fc.property(sentence, withSecret, sentence, (before, text, after) => {
+    const hidden = hidePasswords(text)
+    expect(hidden).not.toContain('§')
+    expect(hidePasswords(`${before} ${text} ${after}`)).toBe(`${before} ${hidden} ${after}`)
+  })
+  fc.assert(property, RUNS)
+})
+
+const PARTS = [...':/@?&=#;,."\'\\ …a1', '://', 'pwd', 'pwd=', ' --pwd ', 'true', '","', '***']
+
+test('hiding twice equals hiding once', () => {
+  const text = fc.oneof(
+    withSecret,
+    toText(PARTS),
+    toText(PARTS).map((rest) => `a://${rest}`),
+  )
+  const property = fc.property(text.map(hidePasswords), (once) => hidePasswords(once) === once)
+  fc.assert(property, RUNS)
+})
+
+// In quadratic time, each of these would take far longer than a test may.
+test.each([...PARTS, 'a://a:', '?a', '#a', '&a', '-', 'pwd="', 'pwd=true,', '-pwd'])(
+  'a long run of %j takes linear time',
   (part) => {
-    for (const start of ['a://u:', 'a://u:p@', '?pwd=', 'http://'])
-      expect(hidePasswords(start + part.repeat(200_000 / part.length))).not.toContain(':p@')
+    for (const start of ['a://u:', 'a://h?', 'pwd=', 'pwd="', ''])
+      expect(hidePasswords(`a://u:p@h ${start}${part.repeat(300_000 / part.length)}`)).toMatch(
+        /^a:\/\/\*{3}@h /,
+      )
   },
 )

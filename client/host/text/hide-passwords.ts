@@ -1,53 +1,118 @@
-/** Keeps passwords that people write into URLs out of messages. */
+/** Keeps logins, query values and passwords out of messages and stored text. */
 
 const HIDDEN = '***'
-/** A parameter such as `?password=`, `&sslpassword=` or `;pwd=`, and its value. */
-const SECRET_PARAMETER = /([?&;](?:[\w.-]{0,32}(?:password|passwd|pwd|secret)|pass)=)([^&"]+)/gi
-/** Punctuation that belongs to the sentence around a URL. */
-const PUNCTUATION = /['`).,;:]{1,3}$/
-/** The ports of one or more hosts, and the start of what follows them. */
-const PORTS = /^\d{1,5}(?:[,;][\w.-]{1,255}:\d{1,5}){0,16}(?:[/"')]|\?\w+=)/
-/** A key in the place of the user of an HTTP URL: one with an empty password, or a long one with none. */
-const KEY = /^(?:[\w.~%+=-]+(?=:@)|[\w.~%+=-]{20,}(?=@))/
+/** A text that still changes after this many passes is hidden as a whole. */
+const PASSES_MAX = 5
+/** What follows a scheme, up to white space or the next string of compact JSON. */
+const URL_REST = /:\/\/\S*?(?=\s|","|$)/g
+/** A `://` that a login may follow. A password can have a `/`, so a port may be the start of one. */
+const LOGIN_START = /:\/\/[^/:@]*[:@]/
 /** The end of a text that has been cut, by us or by `util.inspect`. */
 const CUT = /(?:…['";]?|['"`]\.\.\.)$/
+/** A URL whose host is complete. */
+const HOST = /^:\/\/[^/:?]*(?::\d+)?[/?]/
+/** What leads from a name to its value. */
+const SEPARATORS = [
+  /(?:\\?["'])?[ \t]{0,8}=>?[ \t]{0,8}/, // name=value
+  /:[ \t]{1,8}|:(?=["'])/, // name: value
+  /\\?":[ \t]{0,8}|':[ \t]{0,8}(?=["'\d])/, // "name": value
+  /(?<=(?:^|\s)--[\w-]{1,64}) (?!-)/, // --name value
+]
+const SECRET_NAME = new RegExp(
+  `(?:password|passwd|pwd|secret)(?:${SEPARATORS.map(({ source }) => source).join('|')})`,
+  'gi',
+)
+const BOOLEAN = /(?:true|false)(?![^\s&;,)\]}'"`\\.]|\.\S)/iy
+const QUOTE = /\\?["'`]/y
+/** A value without quotes, up to white space or the next `name=`. */
+const BARE_VALUE = /\S*?(?=\s|[&;][\w.-]{1,64}=|$)/y
+/** Punctuation that belongs to the sentence around a value. */
+const PUNCTUATION = /['"`)\]}.,;:]{1,3}$/
+
+type Span = readonly [start: number, end: number]
 
 /**
- * Replaces the passwords of the URLs in any text by `***`: those after a user, those in a query,
- * and the key in `https://KEY:@host`. A password may contain any character but white space. Takes linear time.
+ * Replaces secrets in any text by `***`. In a URL, these are the login and every query value.
+ * Elsewhere, a value is a secret if its name ends in `password`, `passwd`, `pwd` or `secret`, unless
+ * it is `true` or `false`. In a doubtful URL, it hides more. Takes linear time, and
+ * leaves its own result as it is.
  */
 export function hidePasswords(text: string): string {
-  if (!text.includes('://') && !text.includes('=')) return text
-  return text.replace(/\S+/g, (word) =>
-    word
-      .split('://')
-      .map((part, i, parts) => (i === 0 ? part : hideLogin(part, parts[i - 1]!)))
-      .join('://')
-      .replace(SECRET_PARAMETER, (_, name: string, value: string) =>
-        [name, HIDDEN, PUNCTUATION.exec(value)].join(''),
-      ),
-  )
+  // Where secrets overlap, hiding them can change how the rest reads.
+  for (let before = text, passes = 0; passes < PASSES_MAX; passes++) {
+    const after = hideOnce(before)
+    if (after === before) return after
+    before = after
+  }
+  return HIDDEN
 }
 
-/** Takes what follows `://`, and what comes before it. */
-function hideLogin(url: string, before: string): string {
-  if (before.endsWith('file')) return url
-  const isHttp = /(?:http|ws)s?$/i.test(before)
-  if (isHttp && KEY.test(url)) return url.replace(KEY, HIDDEN)
-  const [user] = /^[^:/?#["]*:/.exec(url) ?? []
-  if (user === undefined) return url
-  const rest = url.slice(user.length)
-  if (PORTS.test(rest)) return url
-  const first = rest.indexOf('@')
-  if (first < 0) {
-    const [cut] = CUT.exec(rest) ?? []
-    return cut === undefined || /^\d*$/.test(rest.slice(0, -cut.length)) ? url : user + HIDDEN + cut
+function hideOnce(text: string): string {
+  // Both searches read the original, since hiding one secret can remove what marks another.
+  const spans = [...findInUrls(text), ...findNamedValues(text)].sort(([a], [b]) => a - b)
+  let result = ''
+  let position = 0
+  for (const [start, end] of spans) {
+    if (start === end) continue
+    if (start > position) result += text.slice(position, start) + HIDDEN
+    position = Math.max(position, end)
   }
-  // A later `@` belongs to the password, unless it is in a query, starts a folder, follows the URL,
-  // or is in the path of an HTTP URL.
-  const [tail = ''] = rest.slice(first).split(isHttp ? /\?\w+=|[/"]|',/ : /\?\w+=|\/@|"|',/, 1)
-  const end = first + Math.max(0, tail.lastIndexOf('@'))
-  return end === 0 || rest.startsWith('@sha256:', end) ? url : user + HIDDEN + rest.slice(end)
+  return result + text.slice(position)
+}
+
+function* findInUrls(text: string): Generator<Span> {
+  for (const { 0: url, index } of text.matchAll(URL_REST)) {
+    const [at, login] = [url.lastIndexOf('@'), url.search(LOGIN_START)]
+    if (login >= 0 && at > login) yield [index + login + 3, index + at]
+    else if (CUT.test(url) && !HOST.test(url)) yield [index + 3, index + url.search(CUT)]
+
+    // A fragment with values is a query for the browser.
+    const query = url.search(/\?|#[\w.-]*=/)
+    if (query < 0) continue
+    let start = index + query + 1
+    for (const part of dropPunctuation(url.slice(query + 1)).split('&')) {
+      yield [start + part.indexOf('=') + 1, start + part.length]
+      start += part.length + 1
+    }
+  }
+}
+
+function* findNamedValues(text: string): Generator<Span> {
+  let end = 0
+  for (const { 0: name, index } of text.matchAll(SECRET_NAME)) {
+    let start = index + name.length
+    if (start < end) continue
+    const quote = readAt(QUOTE, text, start)
+    start += quote.length
+    const boolean = readAt(BOOLEAN, text, start)
+    if (boolean !== '' && text.startsWith(quote, start + boolean.length)) continue
+    const value = quote
+      ? text.slice(start, findClosingQuote(text, quote, start))
+      : readAt(BARE_VALUE, text, start)
+    end = start + value.length
+    yield [start, quote ? end : start + dropPunctuation(value).length]
+  }
+}
+
+/** Returns the end of the text if the quote stays open. */
+function findClosingQuote(text: string, quote: string, start: number): number {
+  // In JSON within JSON, each character of an escape is escaped again.
+  const backslash = '\\'.repeat(quote.length)
+  let i = start
+  while (i < text.length && !text.startsWith(quote, i)) {
+    if (text.startsWith(backslash, i)) i += backslash.length
+    i += text[i] === '\\' ? quote.length : 1
+  }
+  return Math.min(i, text.length)
+}
+
+function readAt(pattern: RegExp, text: string, index: number): string {
+  pattern.lastIndex = index
+  return pattern.exec(text)?.[0] ?? ''
+}
+
+function dropPunctuation(text: string): string {
+  return text.replace(PUNCTUATION, '')
 }
 
 /**

@@ -7,7 +7,7 @@
  */
 
 import { json } from '../../../client/index.js'
-import { hideStoredPasswords } from '../../core/failure-record.js'
+import { hideOldSecrets, markHidden } from '../../core/stored-secrets.js'
 import { type CronJob, DEFAULTS, type JobRecord } from './job.js'
 import type { OpenRunRecord } from './records.js'
 
@@ -43,9 +43,9 @@ export const jobCodec = {
 /** Converts between a waiting or active run and its stored text. */
 export const openRunCodec = {
   encode: (run: OpenRunRecord): string =>
-    JSON.stringify({ ...run, overlap: STORED_VALUES.get(run.overlap) ?? run.overlap }),
+    JSON.stringify(markHidden({ ...run, overlap: STORED_VALUES.get(run.overlap) ?? run.overlap })),
   decode(value: Uint8Array): OpenRunRecord {
-    const run = hideStoredPasswords(fieldsCodec.decode(value))
+    const run = hideOldSecrets(fieldsCodec.decode(value))
     run['overlap'] = OPTION_VALUES.get(run['overlap']) ?? run['overlap']
     return run as unknown as OpenRunRecord
   },

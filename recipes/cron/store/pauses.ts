@@ -10,6 +10,8 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
+import { hidePasswords } from '../../../client/internal.js'
+import { markHidden } from '../../core/stored-secrets.js'
 import { type CronKeys, WHOLE_GROUP } from './keys.js'
 import { createPauseRecord } from './pause-record.js'
 import { createNoJobError } from './read-group.js'
@@ -20,7 +22,7 @@ import { retryUnknownOutcome } from './requests.js'
 export interface PauseOptions extends RequestOptions {
   /** Name of the job. Default: all jobs in the group. */
   readonly job?: string
-  /** Reason, shown by `Cron.jobs`. Default: empty. */
+  /** Reason, shown by `Cron.jobs`. Its secrets are hidden, as in a failure. Default: empty. */
   readonly note?: string
   /** Who paused or resumed it, shown by `Cron.jobs`. Default: empty. */
   readonly by?: string
@@ -58,11 +60,12 @@ export function writePause(
       const isGroupPaused = read.responses[1].kvs[0]?.decode(pauseCodec).paused === true
       // A second pause replaces the note, unless it was written at the same time as this one.
       if ((before?.paused ?? false) === paused && (!paused || conflicts > 0)) return isGroupPaused
-      const record = createPauseRecord({ paused, note, by, atMs: client.clock.wall() }, before)
+      const change = { paused, note: hidePasswords(note), by, atMs: client.clock.wall() }
+      const record = createPauseRecord(change, before)
       const { succeeded } = await client
         .txn()
         .if(...guards, compare(key).modRevision('=', kv?.modRevision ?? 0))
-        .then(op.put(key, JSON.stringify(record)))
+        .then(op.put(key, JSON.stringify(markHidden(record))))
         .commit(request)
       if (succeeded) return isGroupPaused
     }

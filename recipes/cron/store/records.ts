@@ -1,7 +1,8 @@
 /** Records that are stored for a group, as JSON. Times are milliseconds since 1970. */
 
 import { json, type ValueCodec } from '../../../client/index.js'
-import { type Failure, hideStoredPasswords } from '../../core/failure-record.js'
+import type { Failure } from '../../core/failure-record.js'
+import { hideOldSecrets } from '../../core/stored-secrets.js'
 import type { DroppedSeries } from './dropped-ticks.js'
 import type { NodeTags, OverlapOption } from './job.js'
 import type { LaneId } from './keys.js'
@@ -182,5 +183,5 @@ export const runCodec = jsonWithFailure<RunRecord>()
 
 function jsonWithFailure<T>(): ValueCodec<T> {
   const codec = json<T>()
-  return { ...codec, decode: (value) => hideStoredPasswords(codec.decode(value)) }
+  return { ...codec, decode: (value) => hideOldSecrets(codec.decode(value)) }
 }

@@ -19,6 +19,7 @@ import { randomId, sleep } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../../core/errors.js'
 import type { Session } from '../../core/session/session.js'
+import { markHidden } from '../../core/stored-secrets.js'
 import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
@@ -167,7 +168,10 @@ export function createHistoryOps(
 ): Op[] {
   const ops = createChainedRunOps(context, record)
   if (historyMax === 0) return ops
-  return [op.put(context.keys.history(record, record.run), JSON.stringify(record)), ...ops]
+  return [
+    op.put(context.keys.history(record, record.run), JSON.stringify(markHidden(record))),
+    ...ops,
+  ]
 }
 
 function createOrphanRunRecord(

@@ -11,6 +11,7 @@ import { compare, type Op, op } from '../../../client/index.js'
 import { computeBackoffMs, sleep } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
+import { markHidden } from '../../core/stored-secrets.js'
 import { isUnrecoverable } from '../../queue/errors.js'
 import { openRunCodec } from '../store/codecs.js'
 import { DEFAULTS, getAttemptsMax, type JobRecord } from '../store/job.js'
@@ -176,7 +177,7 @@ function createFinalOps(context: ClaimContext, job: JobRecord, record: RunRecord
   const change = { paused: true, note: `Run ${run} failed: ${error}`, by: record.node, atMs }
   const [before] = context.index.pausesFor(job.name)
   const key = context.keys.pause(job.name)
-  const put = op.put(key, JSON.stringify(createPauseRecord(change, before?.value)))
+  const put = op.put(key, JSON.stringify(markHidden(createPauseRecord(change, before?.value))))
   if (!before?.value.paused) return [...ops, put]
   // A pause that is still in effect keeps its note.
   const hasChanged = compare(key).modRevision('!=', before.modRevision)

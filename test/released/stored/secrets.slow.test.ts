@@ -1,0 +1,62 @@
+/** Secrets that a release has stored are hidden, also in a record that this version wrote first. */
+
+import { expect, test } from '@jest/globals'
+import type { Coordinator } from '../../../recipes/index.js'
+import { waitFor } from '../../support/processes/process-cluster.js'
+import { describeReleased, LAST_RELEASE } from '../released-build.js'
+import { listBothWays, startMember, startService } from '../versions.js'
+
+const [OPEN, HIDDEN] = ['https://api/?token=s3cret', 'https://api/?token=***']
+
+const openQueue = (app: Coordinator) => app.queue<number>('mails', { attemptsMax: 5 })
+const declareJob = (app: Coordinator) =>
+  app.schedule('rates', '0 3 29 2 *', ({ log }) => {
+    log(OPEN)
+    throw new Error(OPEN)
+  })
+
+async function failItem(app: Coordinator, text: string, retry = true): Promise<void> {
+  await (await openQueue(app).receive()).nack({ reason: new Error(text), delayMs: 0, retry })
+}
+
+describeReleased('secrets in stored text', () => {
+  test.each(listBothWays('0.4'))(
+    'what %s has stored, %s shows without them',
+    async (from, to) => {
+      const cluster = await startMember('today')
+      const writer = await startService(from, cluster)
+      await openQueue(writer).enqueue(1, { id: 'dead' })
+      await failItem(writer, OPEN, false)
+      await openQueue(writer).enqueue(2, { id: 'retried' })
+      await failItem(writer, OPEN)
+      const written = await declareJob(writer)
+      await written.trigger('rates')
+      await waitFor('the run', async () => (await written.history('rates')).length === 1, 60_000)
+      await written.pause({ job: 'rates', note: OPEN })
+      const stored = (await writer.client.kv.getAll('conclave/')).kvs.map((kv) => kv.text()).join()
+      expect(stored.includes('s3cret')).toBe(from !== 'today')
+      await writer.close()
+
+      const reader = await startService(to, cluster)
+      const [queue, cron] = [openQueue(reader), await declareJob(reader)]
+      const reads = [queue.get('dead'), queue.get('retried'), cron.history('rates'), cron.jobs()]
+      for (const text of (await Promise.all(reads)).map((value) => JSON.stringify(value))) {
+        expect(text).toContain(HIDDEN)
+        expect(text).not.toContain('s3cret')
+      }
+    },
+    120_000,
+  )
+
+  test('the last release replaces the error of an item that this version has failed', async () => {
+    const cluster = await startMember('today')
+    const [app, old] = [
+      await startService('today', cluster),
+      await startService(LAST_RELEASE, cluster),
+    ]
+    await openQueue(app).enqueue(1, { id: 'a' })
+    await failItem(app, 'first')
+    await failItem(old, OPEN)
+    expect(await openQueue(app).get('a')).toMatchObject({ error: `Error: ${HIDDEN}` })
+  }, 120_000)
+})
