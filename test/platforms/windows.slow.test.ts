@@ -86,6 +86,15 @@ describeWithTools({ 'Wine and WINDOWS_MODULES': modules }, 'on Windows', () => {
     expect(readFileSync(join(cwd, 'token'), 'utf8')).toMatch(/^\d+/)
   })
 
+  test('`lock` kills its command when the lock is lost', async () => {
+    const program = 'console.log(process.env.ETCD_LOCK_KEY); setTimeout(Date, 200_000)'
+    const lock = startCommand('lock', 'lost', '--', toWindowsPath(node), '-e', program)
+    const findLease = () => /lost\/(\w+)\s/.exec(lock.readOutput())?.[1]
+    await waitFor('the command', () => findLease() !== undefined, START_TIMEOUT_MS)
+    await conclave('lease', 'revoke', findLease()!)
+    expect(await lock.ended).toEqual({ status: 1, output: expect.stringContaining('expired') })
+  }, 180_000)
+
   test('Ctrl-C stops the members of `up` gracefully', async () => {
     up.child.kill('SIGINT')
     const { status, output } = await up.ended
