@@ -206,11 +206,6 @@ export const ADVICE = {
    */
   taken: 'Another client holds the key. Wait until it is released.',
   /**
-   * `UpgradeError`: the callback of a read lock has asked for the write lock of the same name.
-   * Release the read lock first.
-   */
-  upgrade: 'A read lock cannot be upgraded to a write lock. Release it first.',
-  /**
    * `LimitError`: the semaphore has no limit, or the call asks for more permits than the limit.
    * Pass the option `limit`, or ask for fewer permits.
    */

@@ -25,7 +25,6 @@ const ERRORS: readonly (readonly [error: Error, name: string, code: string])[] =
   [new recipes.LostError('The lock a', 'expired'), 'LostError', 'lost'],
   [new recipes.NotHeldError('The lock a'), 'NotHeldError', 'not-held'],
   [new recipes.TakenError('a', undefined), 'TakenError', 'taken'],
-  [new recipes.UpgradeError('The lock a'), 'UpgradeError', 'upgrade'],
   [new recipes.LimitError('s', { limit: 1 }, 2), 'LimitError', 'limit'],
   [new recipes.QueueFullError('q', 1), 'QueueFullError', 'queue-full'],
   [new recipes.ItemFailedError('q', 'a', { message: 'no' }), 'ItemFailedError', 'item-failed'],

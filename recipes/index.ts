@@ -32,7 +32,6 @@ export {
   LostError,
   NotHeldError,
   TakenError,
-  UpgradeError,
 } from './core/errors.js'
 export type { Failure, FailureCause } from './core/failure-record.js'
 export type { SessionOptions } from './core/session/options.js'

@@ -17,7 +17,6 @@ import {
   TypedEvents,
 } from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
-import { exemptCaller } from '../core/callbacks/context.js'
 import { isPromise } from '../core/checks/promises.js'
 import {
   createFailureReporter,
@@ -240,7 +239,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** Waits up to 3 s for pending writes and async listeners, and then closes. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await exemptCaller(this.pending.finish())
+    await this.pending.finish()
     this.close()
   }
 

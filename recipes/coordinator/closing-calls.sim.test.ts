@@ -120,10 +120,15 @@ test.each(Object.keys(LISTENERS))('closing waits for a %s listener and its calls
   expect([await sim.settle(call!), sim.logged]).toEqual(['done', []])
 })
 
-test.each(Object.keys(LISTENERS))('a %s listener can await close()', async (name) => {
+test.each(Object.keys(LISTENERS))('close() waits for a %s listener that calls it', async (name) => {
   const { app, sleep } = createDistant()
-  const state = await startListener(name, app, () => sleep(100).then(() => app.close()))
-  await sim.run(1_500)
+  const state = await startListener(name, app, async () => {
+    await sleep(100)
+    void app.close()
+    await sleep(6_000)
+  })
+  await sim.run(200)
+  await sim.settle(app.close())
   expect([state.isDone, sim.logged]).toEqual([true, []])
 })
 

@@ -261,21 +261,6 @@ describe('close()', () => {
     await app.queue('q').enqueue(1)
   }
 
-  test.each(KINDS)('from the callback of a %s resolves before the limit', async (kind) => {
-    const { app, sleep } = sim.createInstance('a')
-    let hasReturned = false
-    const handler = async () => {
-      await sleep(100)
-      // No stack trace leads from this call to the callback.
-      await new Promise((resolve) => void sleep(1).then(() => void app.close().then(resolve)))
-      hasReturned = true
-    }
-    await sim.settle(startHandler(app, kind, handler))
-    await sim.until('the callback', () => hasReturned, 21_000)
-    expect(await sim.time(app.close())).toBeLessThan(100)
-    expect([await heldKeys(), sim.logged]).toEqual([[], []])
-  })
-
   test('from work that an ended callback has started waits as usual', async () => {
     const { app, sleep } = sim.createInstance('a')
     void app.lock('x', () => sleep(2_000))

@@ -119,21 +119,6 @@ export class TakenError extends ConclaveError {
   }
 }
 
-/** A write lock was requested by a caller that holds the read lock, which would deadlock. */
-export class UpgradeError extends ConclaveError {
-  override readonly name = 'UpgradeError'
-  declare readonly code: 'upgrade'
-
-  /** @param label subject of the message, such as "The lock 'a'". */
-  constructor(label: string) {
-    super(
-      'upgrade',
-      `${label} is already held for reading by this caller, and cannot be upgraded. ` +
-        'Release the read lock first, or acquire the write lock and downgrade it.',
-    )
-  }
-}
-
 /** A semaphore has no limit, or one that is lower than the number of permits requested. */
 export class LimitError extends ConclaveError {
   override readonly name = 'LimitError'
@@ -158,7 +143,7 @@ export class LimitError extends ConclaveError {
     this.stored = stored
   }
 }
-recognizeCopies({ LostError, NotHeldError, TakenError, UpgradeError, LimitError })
+recognizeCopies({ LostError, NotHeldError, TakenError, LimitError })
 
 /** Whether a retry can succeed without any other change; see {@link ConclaveError.transient}. */
 export function isTransient(error: unknown): boolean {

@@ -4,7 +4,7 @@ import { types } from 'node:util'
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { readProperty } from '../../client/internal.js'
 import type { Callback, CallbackOwner } from './callbacks/callback.js'
-import { exemptCaller, listCallersOf } from './callbacks/context.js'
+import { exemptListener, listCallersOf } from './callbacks/context.js'
 import { RunningWork } from './callbacks/running-work.js'
 import { hasCode } from './errors.js'
 import type { OutageBuffer } from './outage/outage-buffer.js'
@@ -130,7 +130,7 @@ export class Owner implements CallbackOwner {
     const isClosedError = hasCode(error, 'closed') && this.hasReached('draining')
     const isFromClosing = this.hasReached(isClosedError ? 'releasing' : 'aborting')
     if (isFromClosing && this.phase !== 'closed' && listCallersOf(this).length === 0)
-      await exemptCaller(new Promise<void>((end) => this.add({ end })))
+      await exemptListener(new Promise<void>((end) => this.add({ end })))
     throw isClosedError ? this.createClosedError() : error
   }
 

@@ -10,7 +10,7 @@ import {
   type WaitLimitOptions,
 } from '../core/waiting/wait-limit.js'
 import { describeHolder, type HolderReader, isCallerTimeout } from '../core/waiting/wait-timeout.js'
-import { describeOwnHold } from './enclosing-locks.js'
+import { describeOwnHold, OWN_HOLD_ADVICE } from './enclosing-locks.js'
 
 /** The ways to get a lock, permit, leadership or worker id. */
 export interface Acquisition<T> extends Pick<BlockLimit, 'confirm'> {
@@ -23,6 +23,8 @@ export interface Acquisition<T> extends Pick<BlockLimit, 'confirm'> {
    */
   readonly tryAcquire?: ((options: WaitOptions) => Promise<T | undefined>) | undefined
   readonly readHolder?: HolderReader
+  /** Whether a callback around the caller holds the lock, which it may share with the named holder. */
+  readonly isHeldByCaller?: (() => boolean) | undefined
   /** A transient error that the recipe raises itself, and that does not mean `unavailable`. */
   readonly ownCode?: ErrorCode
 }
@@ -42,8 +44,7 @@ export function acquireWithin<T>(options: WaitLimitOptions, how: Acquisition<T>)
     if (isCallerTimeout(error, options.signal)) throw error
     const { timeoutReason, heldBy, message, cause } = error as ConclaveError
     const isSignal = options.signal?.aborted && cause === options.signal.reason
-    if (timeoutReason === 'busy')
-      throw createBusyError(how.label, isSignal ? undefined : waitMs, heldBy)
+    if (timeoutReason === 'busy') throw createBusyError(how, isSignal ? undefined : waitMs, heldBy)
     const advice = message.includes(' Check ') ? '' : ' Check the endpoints and the cluster.'
     throw new ConclaveError('unavailable', message + advice, {
       cause: error,
@@ -64,12 +65,12 @@ async function acquireSoon<T>(how: Acquisition<T>, waitMs: number, wait: WaitOpt
     const isSlow = hasCode(error, 'deadline-exceeded') && error.timeoutReason !== 'busy'
     if (!isSlow || how.readHolder === undefined || wait.signal?.aborted) throw error
   }
-  throw createBusyError(how.label, waitMs, await how.readHolder?.(request))
+  throw createBusyError(how, waitMs, await how.readHolder?.(request))
 }
 
 /** @param waitMs undefined if the caller's signal has timed out. */
 function createBusyError(
-  label: string,
+  { label, isHeldByCaller }: Acquisition<unknown>,
   waitMs: number | undefined,
   heldBy?: Holder,
 ): ConclaveError {
@@ -77,10 +78,11 @@ function createBusyError(
     waitMs === undefined
       ? ['before the signal of the call timed out', 'give the signal more time']
       : [`within ${waitMs} ms`, 'raise waitMs']
+  const ownHold = isHeldByCaller?.() ? OWN_HOLD_ADVICE : describeOwnHold(heldBy)
   const advice =
     heldBy?.leaseId === 0n
       ? `The key '${heldBy.key}' has no lease, so it blocks until it is deleted.`
-      : (describeOwnHold(heldBy) ?? `Try again later, or ${remedy}.`)
+      : (ownHold ?? `Try again later, or ${remedy}.`)
   const message = `${label} did not become free ${limit}.${describeHolder(heldBy)} ${advice}`
   return new ConclaveError('busy', message, { timeoutReason: 'busy', heldBy })
 }

@@ -8,7 +8,7 @@ import { Coordinator, Mutex, RWLock } from '../index.js'
 
 type Use = (name: string, work: () => unknown) => Promise<unknown>
 
-const OWN_CALLBACK = /comes from the callback that holds the lock/
+const OWN_CALLBACK = /This process holds the lock in the callback that made this call/
 const WAIT = { waitMs: 500 }
 
 const viaCoordinator =

@@ -1,7 +1,8 @@
 /** Knows the locks whose callbacks have started the current code, to explain a wait for one of them. */
 
-import { ConclaveError } from '../../client/index.js'
+import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { listCallers } from '../core/callbacks/context.js'
+import { ReadLock } from './rwlock-handles.js'
 
 /** The part of a handle that identifies its key. A handle for several keys has none. */
 export interface EnclosingLock {
@@ -16,10 +17,10 @@ export interface EnclosingLock {
 
 /** Advice for a call that waits for a lock which its own callback holds. */
 export const OWN_HOLD_ADVICE =
-  'This call comes from the callback that holds the lock, so it waits for itself. Move it out of the callback, or do its work there directly.'
+  'This process holds the lock in the callback that made this call, so it waits for itself. Move the call out of the callback, or do its work there directly.'
 
 /** Returns the locks of the callbacks around the caller, held or not. */
-export function listEnclosingLocks(): EnclosingLock[] {
+function listEnclosingLocks(): EnclosingLock[] {
   const isLock = (one: object): one is EnclosingLock => 'stopRetaining' in one
   return listCallers()
     .flatMap(({ recipes }) => recipes.filter(isLock))
@@ -29,6 +30,13 @@ export function listEnclosingLocks(): EnclosingLock[] {
 /** Returns the locks that the callbacks around the caller still hold. */
 export function findEnclosingLocks(): EnclosingLock[] {
   return listEnclosingLocks().filter(({ held }) => held)
+}
+
+/** Whether a callback around the caller holds this read lock. An error may name another reader. */
+export function isReadByCaller(client: Keyspace, name: string): boolean {
+  return findEnclosingLocks()
+    .filter((lock) => lock instanceof ReadLock)
+    .some(({ ownership }) => ownership.session.client === client && ownership.work.name === name)
 }
 
 /** A callback that acquires its own lost lock again would wait for the key that it retains. */

@@ -13,7 +13,7 @@ import {
 } from '../core/waiting/wait-context.js'
 import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { acquireWithin } from './acquire-within.js'
-import { releaseLostEnclosing, rethrowNamingOwnHold } from './enclosing-locks.js'
+import { isReadByCaller, releaseLostEnclosing, rethrowNamingOwnHold } from './enclosing-locks.js'
 import type { GrantPolicy, ResumableQueue } from './grant-policy.js'
 import { LeftKeys } from './left-keys.js'
 import { type AcquireRequest, type KeyOwnership, LockAttempt } from './lock-protocol.js'
@@ -63,6 +63,7 @@ export class LockAcquirer {
       acquire: (wait) => this.acquire(policy, request, wait, sent),
       tryAcquire: (wait) => this.tryAcquire(policy, [getFreeCondition()], request, wait),
       readHolder: (read) => policy.readHolder(read),
+      isHeldByCaller: () => isReadByCaller(this.#sessionRunner.client, this.#subject.name),
     })
   }
 

@@ -17,117 +17,89 @@ beforeEach(async () => {
 })
 afterEach(() => sim.stop())
 
+type Side = 'read' | 'write'
 type Call = () => Promise<unknown>
 
 const SIDES = ['read', 'write'] as const
 const OWN_CALLBACK = {
   code: 'busy',
-  message: expect.stringMatching(/comes from the callback that holds the lock/),
+  message: expect.stringMatching(/This process holds the lock/),
   heldBy: { key: expect.any(String) },
 }
 const open = ({ app }: ServiceInstance) => new RWLock(app.client, 'x')
 
-describe.each<[string, (instance: ServiceInstance) => RWLock]>([
-  ['RWLock', open],
-  ['app.rwLock', ({ app }) => app.rwLock('x')],
-])('%s', (_, create) => {
-  test.each<[string, (call: Call) => unknown]>([
+describe.each<[string, (instance: ServiceInstance) => RWLock, { waitMs?: number }]>([
+  ['RWLock with waitMs', open, { waitMs: 5_000 }],
+  ['app.rwLock', ({ app }) => app.rwLock('x'), {}],
+])('%s', (_, create, limit) => {
+  const take = (side: Side) => create(a)[side].using(() => {}, limit)
+
+  describe.each<[string, (call: Call) => unknown]>([
     ['returns', (call) => call()],
     ['awaits', async (call) => void (await call())],
-    ['combines', (call) => Promise.race([Promise.all([call().finally(() => {})])])],
+    ['wraps', (call) => new Promise((resolve, reject) => call().then(resolve, reject))],
     ['awaits under another lock', (call) => a.app.lock('other', call)],
-    ['awaits in once', (call) => a.app.once('other', call)],
-  ])('fails a call that a writer %s, and stays usable', async (_, wait) => {
-    for (const side of SIDES) {
-      const nested = create(a).write.using(() => wait(() => create(a)[side].using(() => {})))
+  ])('fails a call that a callback %s', (_, wait) => {
+    test.each(SIDES)('for the %s lock inside a write, and stays usable', async (side) => {
+      const nested = create(a).write.using(() => wait(() => take(side)))
       expect(await sim.failure(nested)).toMatchObject(OWN_CALLBACK)
       await sim.settle(create(b).write.using(() => {}))
-    }
-    expect(await sim.settle(create(a).participants())).toEqual([])
+      expect(await sim.settle(create(a).participants())).toEqual([])
+    })
+
+    test.each(SIDES)('for the %s lock inside a shared read, behind a writer', async (side) => {
+      await sim.settle(create(b).read.acquire())
+      const nested = create(a).read.using(async () => {
+        create(b)
+          .write.acquire({ waitMs: 60_000 })
+          .catch(() => {})
+        await a.sleep(500)
+        await wait(() => take(side))
+      })
+      expect(await sim.failure(nested)).toMatchObject(OWN_CALLBACK)
+    })
   })
 
   test('fails a write after a downgrade', async () => {
     const nested = create(a).write.using(async (lock) => {
       await using _reader = await lock.downgrade()
-      await create(a).write.using(() => {})
+      await take('write')
     })
     expect(await sim.failure(nested)).toMatchObject(OWN_CALLBACK)
   })
 
-  test('grants a read inside a read past a waiting writer, which waits for both', async () => {
-    const order: string[] = []
-    const reading = create(a).read.using(async () => {
-      await a.sleep(1_000)
-      const inner = await create(a).read.using(() => create(a).read.acquire())
-      order.push('nested')
-      return inner
-    })
-    await sim.run(500)
-    const writing = create(b).write.using(() => order.push('write'))
-    const inner = await sim.settle(reading)
-    await sim.run(1_000)
-    expect([order, inner.held]).toEqual([['nested'], true])
-    await sim.settle(Promise.all([inner.release(), writing]))
-    expect(await sim.settle(create(a).participants())).toEqual([])
+  test('grants a read inside a read while no writer waits', async () => {
+    expect(await sim.settle(create(a).read.using(() => create(a).read.using(() => 7)))).toBe(7)
   })
 })
 
 describe('RWLock', () => {
-  test.each<[string, (call: Call) => Promise<unknown>]>([
-    ['directly', (call) => call()],
-    ['with then', (call) => call().then((value) => value)],
-    ['in an async function', async (call) => await call()],
-  ])('grants calls that a long writer starts %s after its end', async (_, start) => {
+  test.each(SIDES)('grants the write that a long %s starts after its end', async (side) => {
     let value = 'half'
-    let later: Promise<unknown>[] = []
-    const writing = open(a).write.using(async () => {
-      later = SIDES.map((side) => start(() => open(a)[side].using(() => value)))
-      await a.sleep(30_000)
-      value = 'whole'
-    })
-    await sim.settle(writing)
-    expect(await sim.settle(Promise.all(later))).toEqual(['whole', 'whole'])
-    expect(sim.logged[0]).toMatch(/from a callback that still holds that lock/)
+    const { later } = await sim.settle(
+      open(a)[side].using(async () => {
+        const later = open(a).write.using(() => value)
+        await a.sleep(30_000)
+        value = 'whole'
+        return { later }
+      }),
+    )
+    expect([await sim.settle(later), sim.logged]).toEqual(['whole', []])
   })
 
-  test('fails a call that the writer awaits late', async () => {
-    const nested = open(a).write.using(async () => {
-      const later = open(a).read.acquire()
-      await a.sleep(20_000)
-      await later
-    })
-    expect(await sim.failure(nested)).toMatchObject(OWN_CALLBACK)
-  })
-
-  test('tells the same lock on another client from the same name in a namespace', async () => {
-    const nested = open(a).write.using(() => open(b).read.acquire())
-    expect(await sim.failure(nested)).toMatchObject(OWN_CALLBACK)
-    const other = new RWLock(a.app.client.namespace('other/'), 'x')
-    const writing = other.write.using(() => a.sleep(15_000))
-    await sim.run(100)
-    const reading = open(a).read.using(() => other.read.using(() => sim.now))
-    await sim.settle(writing)
-    const endMs = sim.now
-    expect(await sim.settle(reading)).toBeGreaterThan(endMs - 100)
-  })
-
-  test('ends a nested wait with the signal of the call', async () => {
+  test('lets a nested call wait until its signal aborts', async () => {
     const stop = new AbortController()
     const nested = open(a).write.using(() => open(a).read.acquire({ signal: stop.signal }))
-    await sim.run(1_000)
+    await sim.run(30_000)
     stop.abort()
     expect((await sim.failure(nested)).code).toBe('cancelled')
   })
 
-  test('does not let a read wait for the key that its lost writer retains', async () => {
-    const nested = open(a).write.using(() => open(a).read.using(() => {}))
-    const failure = nested.catch((error) => error)
-    await sim.run(100)
-    await sim.members.kill(sim.members.machines[0]!)
-    await sim.run(15_000)
-    await sim.members.boot(sim.members.machines[0]!)
-    expect(await sim.settle(failure)).toMatchObject({ code: 'lost' })
-    await sim.settle(open(b).write.using(() => {}))
+  test('does not blame the caller for the same name in a namespace', async () => {
+    const other = new RWLock(a.app.client.namespace('other/'), 'x')
+    await sim.settle(other.write.acquire())
+    const nested = open(a).read.using(() => other.read.acquire({ waitMs: 1_000 }))
+    expect((await sim.failure(nested)).message).toMatch(/Try again later/)
   })
 })
 

@@ -6,7 +6,7 @@ import {
   type SessionHolder,
   SessionSimulation,
 } from '../../test/support/simulated-cluster/session-simulation.js'
-import { LostError, NotHeldError, RWLock, UpgradeError } from '../index.js'
+import { LostError, NotHeldError, RWLock } from '../index.js'
 
 let sim: SessionSimulation
 
@@ -213,30 +213,6 @@ describe('a downgrade', () => {
 })
 
 describe('an upgrade', () => {
-  test('is rejected at any depth inside read.using, and only there', async () => {
-    const { session, rw } = await start('a')
-    const same = new RWLock(session, 'rw')
-    const refused = rw.read.using(async () => {
-      await new RWLock(session, 'other').read.using(() => same.write.acquire())
-    })
-    expect(await sim.failure(refused)).toBeInstanceOf(UpgradeError)
-    const tried = rw.read.using(() => rw.write.tryAcquire())
-    expect(await sim.failure(tried)).toMatchObject({ code: 'upgrade' })
-    // A caller outside `read.using` waits, even if it uses the same object.
-    let writing: Promise<unknown> = Promise.resolve()
-    let go = () => {}
-    const gone = new Promise<void>((resolve) => {
-      go = resolve
-    })
-    const reading = rw.read.using(() => gone)
-    await sim.waitForQueueLength(rw, 1)
-    writing = rw.write.acquire()
-    expect(await sim.isPending(writing)).toBe(true)
-    go()
-    await sim.settle(reading)
-    await sim.settle(writing)
-  })
-
   test('is possible once the read lock has been released', async () => {
     const { rw } = await start('a')
     const written = rw.read.using(async (lock) => {

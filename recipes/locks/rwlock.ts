@@ -34,12 +34,8 @@ export interface RWParticipant extends Participant {
  * front of it, so readers cannot starve writers. A release wakes all readers behind a writer, or at
  * most one writer. Every handle has its own key, even on the same session.
  *
- * A write lock can be downgraded. A read lock cannot be upgraded, since two readers could then wait
- * for each other: requesting the write lock inside `read.using` throws an {@link UpgradeError}.
- *
- * If a callback awaits another call for the same lock, a read inside a read shares the callback's lock,
- * and any other call fails with `busy` after 10 s, or its own `waitMs`. A call that the callback does
- * not await gets the lock afterwards.
+ * The lock is not reentrant: a call from one of its callbacks waits like any other. A write lock can
+ * be downgraded, but a read lock cannot be upgraded.
  *
  * The keys are `<name>/read/<lease id in hex>` and `<name>/write/<lease id in hex>`, with the
  * suffix `-1`, `-2`, … for further locks of the same session. The key of a downgraded writer has

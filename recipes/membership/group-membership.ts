@@ -20,7 +20,6 @@ import {
   type Listener,
   TypedEvents,
 } from '../../client/internal.js'
-import { exemptCaller } from '../core/callbacks/context.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { NotHeldError } from '../core/errors.js'
@@ -289,7 +288,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    */
   close(): Promise<void> {
     this.#closing ??= this.#pending.finishAfter(0, () => this.#close())
-    return exemptCaller(this.#closing)
+    return this.#closing
   }
 
   /** @internal Whether the list has this process, which has lost, left or not yet got its place. */

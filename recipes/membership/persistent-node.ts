@@ -21,7 +21,6 @@ import {
   TypedEvents,
 } from '../../client/internal.js'
 import { copyData, getSharedCopy } from '../core/cached-values.js'
-import { exemptCaller } from '../core/callbacks/context.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { isTransient, NotHeldError, TakenError } from '../core/errors.js'
@@ -289,7 +288,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    */
   close(): Promise<void> {
     this.#closing ??= this.#pending.finishAfter(0, () => this.#close())
-    return exemptCaller(this.#closing)
+    return this.#closing
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -37,6 +37,10 @@ export interface LossExplanation {
   readonly remedy: string
 }
 
+/** Ends each message about work that has outlasted a `close()`, whoever has called that. */
+export const OWN_CLOSE_ADVICE =
+  'A callback or listener must not await its own close(), which waits for it.'
+
 /** Explains each cause, given its duration as text and the kind of work. */
 export const LOSS_CAUSES = {
   blocked: (span) => ({
@@ -80,7 +84,7 @@ export const LOSS_CAUSES = {
   }),
   closing: (span, kind, isStandalone) => ({
     reason: `Its callback was still running ${span} after its signal had aborted, and closing could wait no longer.`,
-    remedy: `Make it return when its signal aborts, or raise ${nameCloseLimit(kind, isStandalone)}.`,
+    remedy: `Make it return when its signal aborts, or raise ${nameCloseLimit(kind, isStandalone)}. ${OWN_CLOSE_ADVICE}`,
   }),
   timeout: (span) => ({
     reason: `Its handler exceeded its time limit, and was still running after ${span}.`,

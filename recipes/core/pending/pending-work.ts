@@ -8,6 +8,7 @@
 import type { Keyspace } from '../../../client/index.js'
 import { LinkedList, nextTurn } from '../../../client/internal.js'
 import { callListener } from '../callbacks/context.js'
+import { OWN_CLOSE_ADVICE } from '../losses/loss.js'
 import { CLOSE_TIMEOUT_MS } from '../session/closing.js'
 import { CHECK_INTERVAL_MS, waitAtMost } from '../waiting/time-limit.js'
 
@@ -80,7 +81,7 @@ export class PendingWork {
   /** Calls a listener, and tracks the promise that it returns. */
   runListener(listener: () => unknown): Promise<unknown> | undefined {
     const running = callListener(listener)
-    return running && this.#add('listener', running.promise, running.isClosing)
+    return running && this.#add('listener', running.promise, running.isExempt)
   }
 
   /** Stops a recipe, and gives {@link finish} what is left of `drainMs` milliseconds. */
@@ -158,6 +159,6 @@ export function warnOfTasks(client: Keyspace, tasks: readonly Task[], remedy: st
   const labels = [...new Set(tasks.map(({ type, name }) => `a ${type} of '${name}'`))]
   client.log?.warn(
     `Closing has stopped waiting for ${labels.slice(0, LOGGED_NAMES_MAX).join(', ')} (${tasks.length} pending). ` +
-      `Await such work before close()${remedy}.`,
+      `Await such work before close()${remedy}. ${OWN_CLOSE_ADVICE}`,
   )
 }

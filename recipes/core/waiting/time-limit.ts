@@ -1,7 +1,7 @@
 /** Limits the wait for work that cannot be aborted. The work continues in the background. */
 
 import type { Keyspace, Timer } from '../../../client/index.js'
-import { getRunningClock, sleep } from '../../../client/internal.js'
+import { getRunningClock } from '../../../client/internal.js'
 import { onAbort } from '../retry/abort.js'
 
 /** Interval at which closing checks a condition that no event announces, in milliseconds. */
@@ -48,14 +48,6 @@ export function waitAtMost(
 ) {
   const finished = work.then(() => true)
   return withTimeLimit(client, finished, ms, () => false, from)
-}
-
-/** Waits for at most `ms` milliseconds until a condition holds that no event announces. */
-export async function waitUntil(client: Keyspace, isMet: () => boolean, ms: number): Promise<void> {
-  const { clock } = client
-  const endMs = clock.now() + ms
-  while (!isMet() && clock.now() < endMs)
-    await sleep(clock, Math.min(CHECK_INTERVAL_MS, endMs - clock.now()))
 }
 
 /** Like {@link waitAtMost}, but time in which the event loop is blocked does not count. */

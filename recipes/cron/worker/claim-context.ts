@@ -12,8 +12,7 @@ export interface ClaimContext {
   readonly client: Keyspace
   readonly keys: CronKeys
   readonly node: string
-  /** The `Cron` of the node, and its coordinator if it has one. */
-  readonly cron: object
+  /** The coordinator of the node, if it has one. */
   readonly owner: Owner | undefined
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter

@@ -106,10 +106,10 @@ export class Run {
     this.job = job
     this.phase = 'running'
     this.#startedMs = this.session.client.clock.wall()
-    const { keys, owner, cron } = this.#deps.context
+    const { keys, owner } = this.#deps.context
     const marker = keys.marker(this.open, this.open.run)
     const callback = new Callback(this.session, marker, this.#work, {
-      ...{ owner, recipes: [cron], activity, timeoutMs: job.handlerTimeoutMs },
+      ...{ owner, activity, timeoutMs: job.handlerTimeoutMs },
       defer: (task) => this.#deps.calls.add(task),
       onStop: (cause, error) => this.#recordStop(cause, error),
     })
