@@ -231,7 +231,10 @@ function findDeadHolder(
     const toMs = Math.min(silence.toMs, freedMs, committed.at(-1)!.atMs)
     // A new leader starts each TTL again, and adds an election timeout.
     const electedMs = findElectionMs(committed, toMs)
-    const fromMs = Math.max(silence.fromMs, startedMs, electedMs + electionTimeoutMs)
+    // A renewal that is sent into a cut link can arrive when the cut ends, even after an exit.
+    const cut = holder.cuts.find((one) => one.fromMs < silence.fromMs && silence.fromMs < one.toMs)
+    const silentMs = cut?.toMs ?? silence.fromMs
+    const fromMs = Math.max(silentMs, startedMs, electedMs + electionTimeoutMs)
     const parts = subtractPeriods({ fromMs, toMs }, outages)
     const keptMs = parts.reduce((sum, one) => sum + one.toMs - one.fromMs, 0)
     const graceMs = touchesAny(outages, fromMs - RECONNECT_MS, toMs) ? RECONNECT_MS : 0
