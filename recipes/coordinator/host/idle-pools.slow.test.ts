@@ -39,6 +39,10 @@ test('the global agent loses the pools of departed instances, and keeps connecti
   const slow = (await serve('slow')).removeAllListeners('request')
   const pending = call('slow')
   const [, reply] = await once(slow, 'request')
+  const agent = getGlobalAgent(1)
+  const symbol = Object.getOwnPropertySymbols(agent).find((one) => one.description === 'clients')!
+  // Earlier test files in this process may have left pools.
+  const before: number = Reflect.get(agent, symbol).size
   for (let i = 0; i < COUNT; i++) {
     const server = await serve(`s${i}`)
     expect(await call(`s${i}`)).toBe(`s${i}`)
@@ -46,9 +50,7 @@ test('the global agent loses the pools of departed instances, and keeps connecti
   }
   reply.end('late')
   expect(await pending).toBe('late')
-  const agent = getGlobalAgent(1)
-  const symbol = Object.getOwnPropertySymbols(agent).find((one) => one.description === 'clients')!
-  expect(Reflect.get(agent, symbol).size).toBeLessThan(COUNT / 2)
+  expect(Reflect.get(agent, symbol).size - before).toBeLessThan(COUNT / 2)
 })
 
 test('a global mock keeps its replies for any number of instances', async () => {
