@@ -11,7 +11,7 @@
  * mistake the removal for a failure, and deletes the key. `pause` and `close` write `down`, too.
  */
 
-import type { Keyspace } from '../../client/index.js'
+import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
   checkOptionNames,
   checkPositive,
@@ -28,12 +28,6 @@ import { SessionSource } from '../core/session/source.js'
 import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
-import {
-  decideCall,
-  type RegistrationCall,
-  type RegistrationEffect,
-  type RegistrationState,
-} from './call-table.js'
 import { checkDrainOptions, type DrainOptions, waitUntilIdle } from './drain.js'
 import {
   checkChange,
@@ -130,7 +124,7 @@ export class Registration implements AsyncDisposable {
 
   /** Resolves when the latest state is in the store. Throws the errors of `Registry.register`. */
   async ready(options: WaitOptions = {}): Promise<void> {
-    this.#decide('ready', options)
+    this.#checkCall('ready', options)
     return this.#node.ready(options)
   }
 
@@ -143,7 +137,7 @@ export class Registration implements AsyncDisposable {
    */
   async update(change: InstanceChange, options: WaitOptions = {}): Promise<void> {
     checkChange(change)
-    this.#decide('update', options)
+    this.#checkCall('update', options)
     if (change.status !== undefined) this.#isSetDown = change.status === 'down'
     await this.#change(change, options)
   }
@@ -187,7 +181,7 @@ export class Registration implements AsyncDisposable {
    *   does, or expires with its lease; `failed-precondition`: it is draining; `closed`.
    */
   async pause(): Promise<void> {
-    this.#decide('pause')
+    this.#checkCall('pause')
     this.#pausing ??= this.#writeDown()
     const pausing = this.#pausing
     await pausing
@@ -196,7 +190,7 @@ export class Registration implements AsyncDisposable {
 
   /** Registers the instance again after {@link pause}. */
   async resume(options: WaitOptions = {}): Promise<void> {
-    this.#decide('resume', options)
+    this.#checkCall('resume', options)
     this.#pausing = undefined
     await Promise.all([this.#node.update(this.#instance, options), this.#node.resume(options)])
   }
@@ -253,7 +247,7 @@ export class Registration implements AsyncDisposable {
 
   async #drain(options: DrainOptions): Promise<void> {
     const { waitMs = 2_000, timeoutMs = CLOSE_TIMEOUT_MS, signal } = options
-    if (this.#decide('drain') !== 'none') {
+    if (!this.leaving) {
       this.#leavingStatus = 'draining'
       // Clients with `pickDraining` would start to pick an instance that is `down` or `starting`.
       const { status } = this.#instance
@@ -298,22 +292,22 @@ export class Registration implements AsyncDisposable {
   }
 
   /** Checks a call before it changes anything. */
-  #decide(call: RegistrationCall, options: WaitOptions = {}): RegistrationEffect {
+  #checkCall(call: 'update' | 'pause' | 'resume' | 'ready', options: WaitOptions = {}): void {
     checkOptionNames(options, WAIT_NAMES)
     if (options.timeoutMs !== undefined) checkPositive(options.timeoutMs, 'timeoutMs')
     checkSignal(options.signal)
-    return decideCall(call, this.#state, this.key)
+    const state = this.#leavingStatus ?? (this.#pausing && 'paused')
+    if (state !== 'closed' && state !== (call === 'ready' ? 'paused' : 'draining')) return
+    const when = state === 'draining' ? ' when drain() has finished' : ''
+    const remedy = state === 'paused' ? 'Call resume() first' : `Register the instance again${when}`
+    throw new ConclaveError(
+      state === 'closed' ? 'closed' : 'failed-precondition',
+      `The registration '${this.key}' is ${state}, so ${call}() is not possible. ${remedy}.`,
+    )
   }
 
   get #isUnhealthy(): boolean {
     return [...this.#failingChecks.values()].includes('down')
-  }
-
-  get #state(): RegistrationState {
-    if (this.#leavingStatus !== undefined) return this.#leavingStatus
-    if (this.#pausing !== undefined) return 'paused'
-    if (this.#isUnhealthy) return 'unhealthy'
-    return this.registered ? 'registered' : 'lost'
   }
 }
 

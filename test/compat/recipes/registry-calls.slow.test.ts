@@ -4,14 +4,14 @@ import { describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
 import { promiseWithResolvers } from '../../../client/internal.js'
 import { checkOwn, type Registration, Registry } from '../../../recipes/index.js'
+import { sampleCases } from '../../support/depth.js'
+import { onBothServers } from './on-servers.js'
 import {
   REGISTRATION_CALLS,
   type RegistrationCall,
   type RegistrationEffect,
   type RegistrationState,
-} from '../../../recipes/registry/call-table.js'
-import { sampleCases } from '../../support/depth.js'
-import { onBothServers } from './on-servers.js'
+} from './registration-calls.js'
 
 const INSTANCE = { name: 'orders', id: 'a', address: '127.0.0.1', port: 80 }
 const STATES = Object.keys(REGISTRATION_CALLS) as RegistrationState[]

@@ -1,7 +1,5 @@
 /** What each call does to a registration in each state. */
 
-import { ConclaveError } from '../../client/index.js'
-
 /**
  * Where several apply, the last one counts. `lost`: the process does not hold the key, because it
  * has lost its lease, or another process has registered the id. `unhealthy`: `checkOwn` fails.
@@ -37,24 +35,4 @@ export const REGISTRATION_CALLS: Readonly<Record<RegistrationState, Row>> = {
   paused:     { update: 'defer',  pause: 'none',   resume: 'apply',  ready: 'refuse', drain: 'apply', close: 'apply' },
   draining:   { update: 'refuse', pause: 'refuse', resume: 'refuse', ready: 'apply',  drain: 'none',  close: 'apply' },
   closed:     { update: 'refuse', pause: 'refuse', resume: 'refuse', ready: 'refuse', drain: 'none',  close: 'none' },
-}
-
-/**
- * Returns the effect of a call, unless it is refused.
- *
- * @throws {ConclaveError} `closed`; `failed-precondition`: the registration is paused or draining.
- */
-export function decideCall(
-  call: RegistrationCall,
-  state: RegistrationState,
-  key: string,
-): RegistrationEffect {
-  const effect = REGISTRATION_CALLS[state][call]
-  if (effect !== 'refuse') return effect
-  const when = state === 'draining' ? ' when drain() has finished' : ''
-  const remedy = state === 'paused' ? 'Call resume() first' : `Register the instance again${when}`
-  throw new ConclaveError(
-    state === 'closed' ? 'closed' : 'failed-precondition',
-    `The registration '${key}' is ${state}, so ${call}() is not possible. ${remedy}.`,
-  )
 }
