@@ -231,7 +231,7 @@ export function checkCoordinatorOptions(options: CoordinatorOptions): void {
 function checkDiscoveryOptions(options: DiscoveryOptions): void {
   checkObject(options, 'discovery', "{ policy: 'least-pending' }")
   checkOptionNames(options, DISCOVERY_NAMES)
-  resolveProtection(options, true)
+  resolveProtection(options)
   if (options.policy !== undefined) createPolicy(options.policy)
   if (options.blockedMsMax !== undefined)
     checkNotNegative(options.blockedMsMax, 'discovery.blockedMsMax')

@@ -12,7 +12,7 @@ import { checkSegment } from '../core/checks/names.js'
 import { hasCode } from '../core/errors.js'
 import type { Owner } from '../core/owner.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
-import { checkFromStart, checkHealthOptions, type HealthCheckOptions } from '../registry/health.js'
+import { checkFromStart, type HealthCheckOptions, resolveCheckRules } from '../registry/health.js'
 import type { Instance, NewInstance } from '../registry/instance.js'
 import type { Registration } from '../registry/registration.js'
 import { detectProtocol } from './host/server-connections.js'
@@ -88,7 +88,7 @@ export function checkRegisterOptions(options: RegisterOptions): void {
   const { port, server, health, healthOptions = {}, idle } = options
   if (options.name !== undefined) checkSegment(options.name, 'name')
   checkOptionalFunction(health, 'health')
-  checkHealthOptions(healthOptions)
+  resolveCheckRules(healthOptions)
   checkOptionalFunction(idle, 'idle')
   if (server === undefined && port === undefined)
     throw invalidArgument('register() needs the option port or server.')

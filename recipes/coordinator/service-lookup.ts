@@ -58,7 +58,7 @@ export class ServiceLookup {
   constructor(registry: Registry, options: DiscoveryOptions) {
     this.#registry = registry
     this.#options = options
-    this.#used = new HttpServices(registry, options, LOAD_MS, false)
+    this.#used = new HttpServices(registry, options, LOAD_MS)
   }
 
   /** See `Coordinator.instances`. */

@@ -32,7 +32,6 @@ import { hasSameAddress, type Instance } from './instance.js'
 import { PickedInstance, type PickListener } from './picked.js'
 import { createPolicy, type PickPolicy, type Policy } from './policies.js'
 import { Pool } from './pool.js'
-import type { CallEvidence } from './presence/call-evidence.js'
 import { ResponseHistory } from './response-history.js'
 
 /** How instances are picked. */
@@ -71,10 +70,6 @@ export interface BalancerDependencies {
 
 /** Balances the requests that are sent through one view of a service. */
 export class Balancer {
-  /** Called when an instance accepts no connection. */
-  onRefusal: PickListener['onRefusal'] = () => {}
-  /** Gets the outcomes of requests, and limits those to instances that may be dead. */
-  evidence: CallEvidence | undefined
   readonly #deps: BalancerDependencies
   readonly #description: string
   readonly #policy: Policy
@@ -92,8 +87,6 @@ export class Balancer {
   readonly #returning = new SortedList<BalancerTarget>(
     (a, b) => a.returnsAtMs! - b.returnsAtMs! || compareStrings(a.instance.id, b.instance.id),
   )
-  /** Targets that have left their pool until their request has ended. See `CallEvidence.isBusy`. */
-  readonly #busy = new Set<BalancerTarget>()
   readonly #pickListener: PickListener
 
   /**
@@ -114,8 +107,6 @@ export class Balancer {
       onTargetChange: (target) => {
         if (target.ejection.isEjected || this.#ejected.has(target)) this.#regroup(target)
       },
-      onRefusal: (instance, hasResponded) => this.onRefusal(instance, hasResponded),
-      begin: (instance) => this.evidence?.begin(instance),
       canEject: () => this.#ejected.size + 1 <= this.#all.size * this.#rules.shareMax,
     }
   }
@@ -212,20 +203,8 @@ export class Balancer {
     const nowMs = clock.now()
     while (this.#returning.size > 0 && this.#returning.at(0)!.returnsAtMs! <= nowMs)
       this.#regroup(this.#returning.at(0)!)
-    const isBusy = ({ instance }: BalancerTarget) => this.evidence?.isBusy(instance.id)
-    for (const target of this.#busy) if (!isBusy(target)) this.#regroup(target)
-    for (;;) {
-      const available = this.#preferred.size > 0 ? this.#preferred : this.#fallback
-      const target = this.#policy(available.size > 0 ? available : this.#all, {
-        random,
-        nowMs,
-        key,
-      })
-      if (available.size === 0 || !isBusy(target)) return target
-      available.delete(target)
-      target.pool = undefined
-      this.#busy.add(target)
-    }
+    const available = this.#preferred.size > 0 ? this.#preferred : this.#fallback
+    return this.#policy(available.size > 0 ? available : this.#all, { random, nowMs, key })
   }
 
   #add(target: BalancerTarget): void {
@@ -256,7 +235,6 @@ export class Balancer {
     if (target.returnsAtMs !== undefined) this.#returning.delete(target)
     target.returnsAtMs = undefined
     this.#ejected.delete(target)
-    this.#busy.delete(target)
   }
 }
 

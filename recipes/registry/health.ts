@@ -13,8 +13,7 @@
  */
 
 import { Readable } from 'node:stream'
-import type { Keyspace, Timer } from '../../client/index.js'
-import { ConclaveError } from '../../client/index.js'
+import { ConclaveError, type Keyspace, type Timer } from '../../client/index.js'
 import {
   applyJitter,
   checkFunction,
@@ -355,11 +354,7 @@ function findProblem(result: unknown): string | undefined {
 }
 
 /** @throws {ConclaveError} `invalid-argument`. */
-export function checkHealthOptions(options: HealthCheckOptions): void {
-  resolveCheckRules(options)
-}
-
-function resolveCheckRules(options: HealthCheckOptions): CheckRules {
+export function resolveCheckRules(options: HealthCheckOptions): CheckRules {
   checkOptionNames(options, OPTION_NAMES)
   const defaults = { everyMs: 5_000, timeoutMs: 1_000, failures: 3, successes: 1, concurrency: 16 }
   const rules = { ...defaults, ...options }

@@ -23,6 +23,9 @@ const EMPTY_VIEWS_MAX = 32
 /** Shortest time between two searches for other spellings of one name, in milliseconds. */
 const SEARCH_INTERVAL_MS = 1_000
 
+/** The protocols of the instances that HTTP clients call. */
+export const HTTP_PROTOCOLS = ['http', 'https']
+
 /** The name of a service, as a request gives it. */
 export interface RequestedName {
   readonly name: string
@@ -48,21 +51,21 @@ export class HttpServices {
   readonly #registry: Registry
   readonly #options: ServiceOptions
   readonly #readyTimeoutMs: number
-  readonly #seesResponses: boolean
+  readonly #protocols: readonly string[] | undefined
   readonly #entries = new Map<string, Entry>()
   /** Entries that were empty when they were last looked at, oldest first. */
   readonly #empty = new Set<Entry>()
   #sweepTimer: Timer | undefined
   #isClosed = false
 
-  /** @param seesResponses false if the program sends the requests itself. */
+  /** @param protocols if set, only instances that have one of these or none are used. */
   constructor(
     registry: Registry,
     options: ServiceOptions,
     readyTimeoutMs: number,
-    seesResponses = true,
+    protocols?: readonly string[],
   ) {
-    this.#seesResponses = seesResponses
+    this.#protocols = protocols
     this.#registry = registry
     this.#options = options
     this.#readyTimeoutMs = readyTimeoutMs
@@ -111,7 +114,7 @@ export class HttpServices {
   #open(name: string): Entry {
     if (this.#isClosed)
       throw new ConclaveError('closed', 'The dispatcher is closed. Create a new one.')
-    const service = this.#registry.service(name, this.#options, this.#seesResponses)
+    const service = this.#registry.service(name, this.#options, this.#protocols)
     const usedAtMs = service.client.clock.now()
     const entry: Entry = { service, usedAtMs, waiting: 0, isExact: false }
     this.#entries.set(name, entry)

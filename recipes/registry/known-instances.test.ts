@@ -1,20 +1,18 @@
-/** The instances that a client sees, and the protection against losing all of them at once. */
+/** The instances that a client sees, including those that have left the store. */
 
-import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import fc from '../../test/support/fast-check.js'
 import { createInstance } from './instance.js'
-import { INSTANCE_RULE, type Presence } from './instance-rule.js'
 import { KnownInstances } from './known-instances.js'
 import { resolveProtection } from './protection.js'
 
-const PRESENCES = Object.keys(INSTANCE_RULE) as Presence[]
+const PRESENCES = ['unknown', 'listening', 'foreign', 'failed', 'taken'] as const
 
 const instance = (id: string, status: 'up' | 'draining' | 'down' = 'up', port = 1) =>
   createInstance({ name: 's', id, address: 'a', port, status }, () => 'x')
 
 const protect = (protectThreshold: number | false) =>
-  resolveProtection({ protectThreshold, protectMs: 1_000 }, true)
+  resolveProtection({ protectThreshold, protectMs: 1_000 })
 
 function known(threshold: number | false) {
   const events: string[] = []
@@ -75,19 +73,28 @@ describe('instances', () => {
     const { all, ids } = known(0.5)
     for (const id of ['a', 'b', 'c', 'd']) all.put(instance(id))
     all.remove('a', 0)
-    all.explain('a', 'vanished', 'answering')
+    all.observe('a', { listing: 'vanished' })
     expect(ids()).toBe('bcd')
     all.remove('b', 0)
     expect(ids()).toBe('cd')
-    all.explain('b', 'vanished', 'answering')
+    all.observe('b', { listing: 'vanished' })
     expect(ids()).toBe('abcd')
+  })
+
+  test('that have vanished are a last resort also after the others have left properly', () => {
+    const { all, ids } = known(0)
+    for (const id of ['a', 'b']) all.put(instance(id))
+    all.remove('a', 0)
+    all.put(instance('b', 'down'))
+    all.remove('b', 0)
+    expect(ids()).toBe('a')
   })
 
   test('that were deleted bridge only the time until another one is registered', () => {
     const { all, ids } = known(1)
     all.put(instance('a'))
     all.remove('a', 0)
-    all.explain('a', 'deleted', 'answering')
+    all.observe('a', { listing: 'deleted' })
     expect(ids()).toBe('a')
     all.put(instance('b'))
     expect(ids()).toBe('b')
@@ -99,11 +106,11 @@ describe('instances', () => {
     const { all } = known(0.5)
     const statuses = () => [...all.shown.values()].map(({ status }) => status).join()
     for (const id of ['a', 'b']) all.put(instance(id))
-    all.observe('a', 'ended')
+    all.observe('a', { presence: 'failed' })
     expect(statuses()).toBe('down,up')
-    all.observe('b', 'ended')
+    all.observe('b', { presence: 'failed' })
     expect(statuses()).toBe('up,up')
-    all.observe('b', 'taken')
+    all.observe('b', { presence: 'taken' })
     all.put(instance('b'))
     expect(statuses()).toBe('up,down')
     all.put(instance('b'), 7n)
@@ -143,9 +150,11 @@ test('events match the instances that are shown, which include all stored ones',
         } else if ('remove' in one) {
           stored.delete(String(one.remove))
           all.remove(String(one.remove), nowMs)
-        } else if ('observe' in one) all.observe(String(one.observe), one.presence)
-        else if ('explain' in one) all.explain(String(one.explain), one.listing, 'answering')
-        else {
+        } else if ('observe' in one) all.observe(String(one.observe), { presence: one.presence })
+        else if ('explain' in one) {
+          if (all.find(String(one.explain))?.listing === 'missing')
+            all.observe(String(one.explain), { listing: one.listing })
+        } else {
           nowMs += one.wait
           all.expire(nowMs)
         }
@@ -157,21 +166,4 @@ test('events match the instances that are shown, which include all stored ones',
       expect(view.size).toBe(stored.size)
     }),
   )
-})
-
-test('the manual has the same rule', () => {
-  const page = readFileSync('docs/reference/recipes/registry.md', 'utf8')
-  const words = {
-    always: 'yes',
-    protected: 'if protected',
-    'last-resort': 'as a last resort',
-    never: 'no',
-  }
-  for (const [presence, { registered, vanished }] of Object.entries(INSTANCE_RULE))
-    expect(page).toMatch(
-      new RegExp(
-        `^\\| \\*${presence}\\*.*\\| ${words[registered]} \\| ${words[vanished]} \\|$`,
-        'm',
-      ),
-    )
 })

@@ -1,12 +1,11 @@
 /**
- * The instances of a service that a client uses, according to instance-rule.ts.
+ * The instances of a service that a client uses: the registered ones, and those in doubt as a last resort.
  *
- * An instance that the rule withholds is hidden if it has vanished, and shown as `down` if it is
- * registered. Each change costs the same, unless it starts or ends the use of a whole group.
+ * An instance that gets no requests is hidden if it has left the store, and shown as `down` otherwise.
+ * Each change costs the same, unless it starts or ends the use of the instances in doubt.
  */
 
 import { type Instance, isSameInstance } from './instance.js'
-import { findUse, type Listing, type Presence, type Use } from './instance-rule.js'
 import type { Protection } from './protection.js'
 
 /** How the set of shown instances changed: an instance appeared, changed or disappeared. */
@@ -17,43 +16,47 @@ export interface KnownInstance {
   readonly instance: Instance
   /** The lease of its key; 0 if it has none. */
   readonly lease: bigint
-  readonly listing: Listing
-  readonly presence: Presence
+  /**
+   * `missing`: its key was deleted while it was `up`, and its lease has not been read yet. `vanished`: that
+   * lease has ended. `deleted`: there was no lease, or it lives, so a program has deleted the key.
+   */
+  readonly listing: 'registered' | 'missing' | 'vanished' | 'deleted'
+  /** The result of its latest probe, or `taken` if another process has registered its address. */
+  readonly presence: 'unknown' | 'listening' | 'foreign' | 'failed' | 'taken'
 }
+
+/** Upper bound on the instances that are kept after they have left the store. */
+const UNREGISTERED_MAX = 100_000
 
 /** Instances of one service. */
 export class KnownInstances {
-  /** Called when the state of an instance, or whether it is shown, may have changed. */
+  /** Called when the state of an instance, or whether it is needed, may have changed. */
   onChange: (id: string) => void = () => {}
-  readonly protection: Protection
+  readonly #protection: Protection
   readonly #emit: (event: InstanceEvent, instance: Instance) => void
   readonly #all = new Map<string, KnownInstance>()
-  /** When each instance left the store, and when it expires. The first expires first. */
-  readonly #expiries = new Map<string, { readonly sinceMs: number; readonly untilMs: number }>()
   readonly #shown = new Map<string, Instance>()
-  #alwaysCount = 0
-  readonly #groups = { protected: new Set<string>(), 'last-resort': new Set<string>() }
-  /** The group that gets requests although its instances are in doubt. */
-  #usedGroup: 'protected' | 'last-resort' | undefined
-  /** The vanished instances that are protected, or would be if they answered. */
-  readonly #candidates = new Set<string>()
-  #areCandidatesWanted = false
+  /** When each instance left the store, oldest first. */
+  readonly #leftAtMs = new Map<string, number>()
+  /** Those of them that left less than `shortMs` ago. */
+  readonly #recent = new Set<string>()
+  /** The instances that are registered, `up` and not in doubt. */
+  readonly #sure = new Set<string>()
+  readonly #inDoubt = new Set<string>()
+  readonly #vanished = new Set<string>()
+  /** The vanished instances whose latest probe has not failed. */
+  readonly #usable = new Set<string>()
   /** A deleted instance only bridges the time until another one is registered. */
   readonly #deleted = new Set<string>()
 
   constructor(protection: Protection, emit: (event: InstanceEvent, instance: Instance) => void) {
-    this.protection = protection
+    this.#protection = protection
     this.#emit = emit
   }
 
   /** Whether instances get requests although they are in doubt. */
   get isProtecting(): boolean {
-    return this.#usedGroup !== undefined
-  }
-
-  /** Whether any instance is registered, `up` and not in doubt. */
-  get hasSureInstances(): boolean {
-    return this.#alwaysCount > 0
+    return [...this.#inDoubt].some((id) => this.#shown.get(id)?.status === 'up')
   }
 
   /** All instances that are shown, by id. */
@@ -63,17 +66,16 @@ export class KnownInstances {
 
   /** Ids of the stored instances. */
   get storedIds(): readonly string[] {
-    return [...this.#all.keys()].filter((id) => !this.#expiries.has(id))
+    return [...this.#all.keys()].filter((id) => !this.#leftAtMs.has(id))
   }
 
-  /** Ids of the instances that are no longer stored. */
-  get unregisteredIds(): readonly string[] {
-    return [...this.#expiries.keys()]
-  }
-
-  /** When the next vanished instance expires; undefined if there is none. */
+  /** When to call {@link expire}; undefined if all instances are stored. */
   get nextExpiryMs(): number | undefined {
-    return this.#expiries.values().next().value?.untilMs
+    const [[oldestMs], [recent]] = [this.#leftAtMs.values(), this.#recent]
+    const { longMs, shortMs } = this.#protection
+    if (oldestMs === undefined) return undefined
+    const recentMs = recent === undefined ? Number.POSITIVE_INFINITY : this.#leftAtMs.get(recent)!
+    return Math.min(oldestMs + longMs, recentMs + shortMs)
   }
 
   find(id: string): KnownInstance | undefined {
@@ -82,17 +84,13 @@ export class KnownInstances {
 
   /** Returns an instance if it is in the store. */
   findStored(id: string): Instance | undefined {
-    return this.#expiries.has(id) ? undefined : this.#all.get(id)?.instance
+    return this.#leftAtMs.has(id) ? undefined : this.#all.get(id)?.instance
   }
 
-  /** Whether an instance gets requests although it is in doubt. */
-  isProtected(id: string): boolean {
-    return this.#usedGroup !== undefined && this.#groups[this.#usedGroup].has(id)
-  }
-
-  /** Whether an instance that is in doubt gets requests, or would if it answered. */
-  isWanted(id: string): boolean {
-    return this.isProtected(id) || (this.#areCandidatesWanted && this.#candidates.has(id))
+  /** Whether an instance that is in doubt gets requests, or would if all probes connected. */
+  isNeeded(id: string): boolean {
+    if (this.#vanished.has(id)) return this.#isWithinThreshold(this.#vanished)
+    return this.#inDoubt.has(id) && this.#sure.size === 0
   }
 
   /** Adds or updates a stored instance. A change of its key shows that its process is alive. */
@@ -103,38 +101,22 @@ export class KnownInstances {
     this.#set(instance.id, { instance, lease, listing: 'registered', presence: 'unknown' })
   }
 
-  /** Records that an instance is no longer stored. */
+  /** Records that an instance is no longer stored. One that leaves properly is not `up` by then. */
   remove(id: string, nowMs: number): void {
     const known = this.find(id)
     if (known?.listing !== 'registered') return
-    const { threshold, silentMsMax } = this.protection
-    const isKept = known.instance.status === 'up' && threshold !== undefined
-    if (isKept) this.#expiries.set(id, { sinceMs: nowMs, untilMs: nowMs + silentMsMax })
-    this.#set(id, isKept ? { ...known, listing: 'missing' } : undefined, isKept)
-  }
-
-  /** Records why an instance is missing. */
-  explain(id: string, listing: 'vanished' | 'deleted', presence: Presence): void {
-    const known = this.find(id)
-    // Instances may have left properly since, which must not bring back a last resort.
-    const mayStart = listing === 'vanished' && presence === 'answering'
-    if (known?.listing === 'missing') this.#set(id, { ...known, listing, presence }, mayStart)
-  }
-
-  /** Keeps a vanished instance longer, after a sign of life. */
-  extend(id: string, nowMs: number): void {
-    if (this.find(id)?.listing !== 'vanished') return
-    const { sinceMs } = this.#expiries.get(id)!
-    const untilMs = nowMs + this.protection.silentMsMax
-    if (untilMs > sinceMs + this.protection.doubtMs) return
-    this.#expiries.delete(id)
-    this.#expiries.set(id, { sinceMs, untilMs })
+    const isKept = known.instance.status === 'up' && this.#protection.threshold !== false
+    this.#leftAtMs.set(id, nowMs)
+    this.#recent.add(id)
+    const presence = known.presence === 'foreign' ? 'unknown' : known.presence
+    this.#set(id, isKept ? { ...known, listing: 'missing', presence } : undefined)
+    if (this.#leftAtMs.size > UNREGISTERED_MAX) this.withdraw(this.#leftAtMs.keys().next().value!)
   }
 
   /** Records what the caller has found out about an instance. */
-  observe(id: string, presence: Presence): void {
+  observe(id: string, facts: Partial<Pick<KnownInstance, 'listing' | 'presence'>>): void {
     const known = this.find(id)
-    if (known !== undefined) this.#set(id, { ...known, presence }, true)
+    if (known !== undefined) this.#set(id, { ...known, ...facts })
   }
 
   /**
@@ -146,14 +128,14 @@ export class KnownInstances {
     for (const id of other.storedIds) {
       const [own, known] = [this.find(id), other.find(id)!]
       const isSame = own?.lease === known.lease && isSameInstance(own.instance, known.instance)
-      if (isSame || (includesStored && accepts(known.instance)))
-        this.#set(id, known, other.isProtecting)
+      if (isSame || (includesStored && accepts(known.instance))) this.#set(id, known)
     }
-    for (const [id, expiry] of other.#expiries) {
+    for (const [id, leftAtMs] of other.#leftAtMs) {
       const known = other.find(id)!
       if (this.#all.has(id) || !accepts(known.instance)) continue
-      this.#expiries.set(id, expiry)
-      this.#set(id, known, other.isProtecting)
+      this.#leftAtMs.set(id, leftAtMs)
+      if (other.#recent.has(id)) this.#recent.add(id)
+      this.#set(id, known)
     }
   }
 
@@ -162,62 +144,60 @@ export class KnownInstances {
     if (this.#all.has(id)) this.#set(id, undefined)
   }
 
-  /** Forgets the vanished instances that have expired. */
+  /** Forgets the instances that left the store too long ago. */
   expire(nowMs: number): void {
-    for (const [id, { untilMs }] of this.#expiries) {
-      if (untilMs > nowMs) break
+    for (const [id, leftAtMs] of this.#leftAtMs) {
+      if (leftAtMs + this.#protection.longMs > nowMs) break
       this.withdraw(id)
+    }
+    for (const id of this.#recent) {
+      if (this.#leftAtMs.get(id)! + this.#protection.shortMs > nowMs) break
+      this.#recent.delete(id)
+      this.#set(id, this.find(id))
     }
   }
 
-  /**
-   * @param mayStart whether the change may start the protection. An instance that leaves properly
-   *   shows that the store works, so it does not bring back those that crashed earlier.
-   */
-  #set(id: string, known: KnownInstance | undefined, mayStart = false): void {
-    const [before, use] = [getUse(this.find(id)), getUse(known)]
-    const listing = known?.listing === 'registered' || use !== 'never' ? known?.listing : undefined
-    if (listing === undefined) this.#all.delete(id)
-    else this.#all.set(id, known!)
-    if (listing === undefined || listing === 'registered') this.#expiries.delete(id)
-    this.#deleted[listing === 'deleted' ? 'add' : 'delete'](id)
-    this.#candidates[listing === 'vanished' && known!.presence !== 'failing' ? 'add' : 'delete'](id)
-    this.#alwaysCount += Number(use === 'always') - Number(before === 'always')
-    if (before === 'protected' || before === 'last-resort') this.#groups[before].delete(id)
-    if (use === 'protected' || use === 'last-resort') this.#groups[use].add(id)
-    const previous = this.#usedGroup
-    if (mayStart || previous !== undefined) this.#usedGroup = this.#chooseGroup()
-    const wereWanted = this.#areCandidatesWanted
-    this.#areCandidatesWanted = this.#isWithinThreshold(this.#candidates.size)
+  #set(id: string, given: KnownInstance | undefined): void {
+    const before = this.#describeNeed()
+    const known = given && this.#mayKeep(given) ? given : undefined
+    const { listing, presence, instance } = known ?? {}
+    if (known === undefined) this.#all.delete(id)
+    else this.#all.set(id, known)
+    if (known === undefined || listing === 'registered')
+      for (const ids of [this.#leftAtMs, this.#recent]) ids.delete(id)
+    const isUp = instance?.status === 'up' && presence !== 'taken'
+    const isSure = isUp && listing === 'registered' && presence !== 'failed'
+    const mark = (ids: Set<string>, isMember: boolean) => ids[isMember ? 'add' : 'delete'](id)
+    mark(this.#sure, isSure)
+    mark(this.#inDoubt, isUp && !isSure)
+    mark(this.#vanished, listing === 'vanished')
+    mark(this.#usable, listing === 'vanished' && presence !== 'failed')
+    mark(this.#deleted, listing === 'deleted')
     // Instances appear before others disappear, so that listeners see no empty service in between.
-    const isShown = use === 'always' || this.isProtected(id)
-    if (isShown) this.#update(id)
-    if (previous !== this.#usedGroup)
-      for (const group of [this.#usedGroup, previous])
-        for (const other of group ? this.#groups[group] : []) this.#update(other)
-    if (!isShown) this.#update(id)
-    if (wereWanted !== this.#areCandidatesWanted)
-      for (const other of this.#candidates) this.onChange(other)
-    if (this.hasSureInstances && this.#deleted.size > 0) this.#forgetDeleted()
-  }
-
-  #forgetDeleted(): void {
-    const ids = [...this.#deleted]
+    if (isSure) this.#update(id)
+    if (before !== this.#describeNeed()) for (const other of this.#inDoubt) this.#update(other)
+    if (!isSure) this.#update(id)
+    if (this.#sure.size === 0 || this.#deleted.size === 0) return
+    const deleted = [...this.#deleted]
     this.#deleted.clear()
-    for (const id of ids) this.withdraw(id)
+    for (const other of deleted) this.withdraw(other)
   }
 
-  #isWithinThreshold(vanishedCount: number): boolean {
-    const { threshold = 0 } = this.protection
-    return this.#alwaysCount <= threshold * (this.#alwaysCount + vanishedCount)
+  #mayKeep(known: KnownInstance): boolean {
+    if (known.listing === 'registered') return true
+    if (known.presence === 'taken') return false
+    return this.#recent.has(known.instance.id) || (known.listing !== 'deleted' && speaksHttp(known))
   }
 
-  #chooseGroup(): 'protected' | 'last-resort' | undefined {
-    const answering = this.#groups.protected.size
-    if (answering > 0) return this.#isWithinThreshold(answering) ? 'protected' : undefined
-    return !this.hasSureInstances && this.#groups['last-resort'].size > 0
-      ? 'last-resort'
-      : undefined
+  /** Returns a value that changes whenever the use of the instances in doubt does. */
+  #describeNeed(): string {
+    const [isNeeded, isUsed] = [this.#vanished, this.#usable].map(this.#isWithinThreshold, this)
+    return `${this.#sure.size === 0} ${isNeeded} ${isUsed}`
+  }
+
+  #isWithinThreshold(vanished: ReadonlySet<string>): boolean {
+    const { size } = this.#sure
+    return size === 0 || size / (size + vanished.size) <= Number(this.#protection.threshold)
   }
 
   #update(id: string): void {
@@ -232,15 +212,16 @@ export class KnownInstances {
   }
 
   #chooseShown(id: string): Instance | undefined {
-    const known = this.find(id)
-    if (known === undefined) return undefined
-    const isUsed = (getUse(known) ?? 'always') === 'always' || this.isProtected(id)
-    if (isUsed) return known.instance
-    return known.listing === 'registered' ? { ...known.instance, status: 'down' } : undefined
+    const { instance, listing, presence } = this.find(id) ?? {}
+    if (instance?.status !== 'up' || this.#sure.has(id)) return instance
+    if (listing === 'registered')
+      return this.isNeeded(id) ? instance : { ...instance, status: 'down' }
+    const isUsed = this.#usable.has(id) ? this.#isWithinThreshold(this.#usable) : this.isNeeded(id)
+    return isUsed && presence !== 'failed' ? instance : undefined
   }
 }
 
-/** Returns undefined for an instance that is not `up`. */
-function getUse(known: KnownInstance | undefined): Use | undefined {
-  return known?.instance.status === 'up' ? findUse(known.listing, known.presence) : undefined
+/** Whether an instance speaks HTTP or gRPC. Clients of both take an instance without a protocol. */
+export function speaksHttp({ instance, presence }: KnownInstance): boolean {
+  return presence !== 'foreign' && /^(https?|grpcs?|)$/i.test(instance.protocol)
 }

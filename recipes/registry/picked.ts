@@ -6,7 +6,6 @@ import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { BalancerTarget } from './balancer-target.js'
 import { hostPort, type Instance } from './instance.js'
-import type { Outcome } from './presence/call-evidence.js'
 import type { ResponseHistory } from './response-history.js'
 
 /** Receives the results of requests to picked instances. */
@@ -15,10 +14,6 @@ export interface PickListener {
   readonly responses: ResponseHistory
   /** Called when the target may have been ejected or readmitted. */
   onTargetChange(target: BalancerTarget): void
-  /** Called when an instance accepts no connection. */
-  onRefusal(instance: Instance, hasResponded: boolean): void
-  /** See `CallEvidence.begin`. */
-  begin(instance: Instance): ((outcome: Outcome) => void) | undefined
   /** Whether another instance may be ejected, according to the option `shareMax`. */
   canEject(): boolean
 }
@@ -40,7 +35,6 @@ export class PickedInstance implements Disposable {
   readonly #epoch: number
   readonly #startedAtMs: number
   readonly #responseCountAtStart: number
-  readonly #report: ((outcome: Outcome) => void) | undefined
   #hasEnded = false
 
   /** @internal */
@@ -52,7 +46,6 @@ export class PickedInstance implements Disposable {
     this.#startedAtMs = listener.clock.now()
     this.#responseCountAtStart = listener.responses.count
     this.#epoch = target.ejection.recordStart(this.#startedAtMs)
-    this.#report = listener.begin(target.instance)
     target.pendingRequests++
     listener.onTargetChange(target)
   }
@@ -60,11 +53,6 @@ export class PickedInstance implements Disposable {
   /** `host:port` of the instance, with brackets around an IPv6 address. */
   get hostPort(): string {
     return hostPort(this.instance)
-  }
-
-  /** @internal Reports what a response says about the instance, more exactly than {@link done} can. */
-  report(outcome: Outcome): void {
-    this.#report?.(outcome)
   }
 
   /**
@@ -96,9 +84,6 @@ export class PickedInstance implements Disposable {
     if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
     else ejection.recordSuccess(this.#epoch, nowMs)
     this.#listener.onTargetChange(this.#target)
-    if (hasFailed && isRefusal(error))
-      this.#listener.onRefusal(this.instance, this.#target.lastResponseNumber > 0)
-    this.report(hasFailed ? 'failure' : 'answer')
   }
 
   /**
@@ -107,7 +92,6 @@ export class PickedInstance implements Disposable {
    */
   [Symbol.dispose](): void {
     if (!this.#end()) return
-    this.report('none')
     this.#target.ejection.recordAbort(this.#epoch)
     this.#listener.onTargetChange(this.#target)
   }
@@ -126,13 +110,6 @@ export function isTimeout(reason: unknown): boolean {
     (one) =>
       readProperty(one, 'name') === 'TimeoutError' ||
       /timed? ?out|deadline/i.test(messageOf(one ?? '')),
-  )
-}
-
-/** Whether an error says that nothing listens at an address. */
-function isRefusal(error: unknown): boolean {
-  return [error, readProperty(error, 'cause')].some((one) =>
-    ['ECONNREFUSED', 'EHOSTUNREACH'].includes(readProperty(one, 'code') as string),
   )
 }
 

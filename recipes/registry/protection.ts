@@ -2,40 +2,26 @@
 
 import { checkNotNegative, describeValue, invalidArgument } from '../../client/internal.js'
 
-/** When to show instances that have vanished from the store. */
+/** When to show instances that have left the store. */
 export interface Protection {
-  /** Whether the view sends HTTP or gRPC requests itself, and so sees the errors of a proxy. */
-  readonly seesResponses: boolean
-  /** See `Use`. Undefined forgets vanished instances at once. */
-  readonly threshold: number | undefined
-  /** Whether the program has set it. Instances that cannot be probed then count as answering. */
-  readonly isThresholdChosen: boolean
-  /** How long a vanished instance is kept at most, in milliseconds. */
-  readonly doubtMs: number
-  /** The same, counted from its last sign of life. */
-  readonly silentMsMax: number
+  /** The option `protectThreshold`. */
+  readonly threshold: number | false
+  /** How long a vanished instance of HTTP or gRPC is kept, in milliseconds. */
+  readonly longMs: number
+  /** The same for other protocols, and for deleted keys. */
+  readonly shortMs: number
 }
 
 /** @throws {ConclaveError} `invalid-argument`. */
-export function resolveProtection(
-  {
-    protectThreshold,
-    protectMs,
-  }: { readonly protectThreshold?: number | false; readonly protectMs?: number },
-  seesResponses: boolean,
-): Protection {
-  const isThresholdChosen = protectThreshold !== undefined
-  const threshold = isThresholdChosen ? protectThreshold : seesResponses ? 0.5 : 0
+export function resolveProtection(options: {
+  readonly protectThreshold?: number | false
+  readonly protectMs?: number | undefined
+}): Protection {
+  const { protectThreshold: threshold = 0, protectMs } = options
   if (threshold !== false && !(threshold >= 0 && threshold <= 1))
     throw invalidArgument(
       `protectThreshold must be false or a number from 0 to 1, not ${describeValue(threshold)}.`,
     )
   if (protectMs !== undefined) checkNotNegative(protectMs, 'protectMs')
-  return {
-    seesResponses,
-    threshold: threshold === false ? undefined : threshold,
-    isThresholdChosen,
-    doubtMs: protectMs ?? 3_600_000,
-    silentMsMax: protectMs ?? 60_000,
-  }
+  return { threshold, longMs: protectMs ?? 3_600_000, shortMs: protectMs ?? 60_000 }
 }

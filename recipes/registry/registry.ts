@@ -172,14 +172,14 @@ export class Registry implements AsyncDisposable {
   service(
     name: string,
     options: ServiceOptions = {},
-    /** @internal */ seesResponses = false,
+    /** @internal */ protocols?: readonly string[],
   ): Service {
     this.#checkOpen()
     checkSegment(name, 'name')
     const isSibling = (one: ServiceView) => one.name === name && one.knownInstances.shown.size > 0
     const sibling = this.#coordinator && [...this.#views].find(isSibling)
     const prefix = `${this.prefix}/${name}/`
-    const view = new ServiceView(this.checks, prefix, name, options, seesResponses, sibling)
+    const view = new ServiceView(this.checks, prefix, name, options, protocols, sibling)
     this.#views.add(view)
     view.closeListeners.add(() => this.#views.delete(view))
     return new Service(view)

@@ -14,17 +14,16 @@ export interface ServiceOptions extends BalancerOptions {
    */
   readonly accepts?: (instance: Instance) => boolean
   /**
-   * Vanished instances get requests while at most this share of the instances is registered, from 0
-   * to 1. False forgets them at once. Default: 0.5 for HTTP and gRPC clients, otherwise 0.
+   * Vanished instances keep their shares while at most this share of the instances is registered, from
+   * 0 to 1. False forgets them at once. Default: 0, which makes them a last resort.
    *
-   * An instance has vanished if its lease ended while it was `up`. With 0, it is only a last resort.
-   * That is also the default for instances that are not probed: standbys, those at a host name with
-   * port 80 or 443, which may be an ingress, and any beyond 1,000 at a time.
+   * An instance has vanished if its lease ended while it was `up`. It does not count while its latest
+   * probe has failed to connect. A registry probes up to 1,000 instances at a time.
    */
   readonly protectThreshold?: number | false
   /**
-   * How long vanished instances are kept, in milliseconds. Default: a minute, and up to an hour while
-   * they serve.
+   * How long vanished instances are kept, in milliseconds. Default: an hour for HTTP and gRPC,
+   * otherwise a minute.
    *
    * No instance expires while the store cannot be reached.
    */
@@ -83,15 +82,4 @@ export const SERVICE_EVENTS: Known<keyof ServiceEvents> = {
   disconnected: true,
   reconnected: true,
   error: true,
-}
-
-/** Returns the options, limited to instances that have one of these protocols or none. */
-export function withProtocols(
-  options: ServiceOptions,
-  protocols: readonly string[],
-): ServiceOptions {
-  const { accepts = () => true } = options
-  const hasProtocol = ({ protocol }: Instance) =>
-    protocol === '' || protocols.includes(protocol.toLowerCase())
-  return { ...options, accepts: (instance) => hasProtocol(instance) && accepts(instance) }
 }

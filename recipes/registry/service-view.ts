@@ -52,11 +52,11 @@ const BACKOFF = { minMs: 500, maxMs: 30_000 }
 /** How long a new view waits for the store before it starts from its sibling, in milliseconds. */
 const SIBLING_AFTER_MS = 1_000
 
-/** Value of a key: an instance, why the value is invalid, or `rejected` by `accepts`. */
+/** Value of a key: an instance, why the value is invalid, or an instance that the view rejects. */
 type ServiceEntry =
   | Pick<KnownInstance, 'instance' | 'lease'>
   | { readonly error: Error }
-  | 'rejected'
+  | { readonly rejected: Instance }
 
 /** The state behind a `Service`. */
 export class ServiceView {
@@ -72,6 +72,9 @@ export class ServiceView {
   readonly #prefix: string
   readonly #keysMax: number
   readonly #accepts: (instance: Instance) => boolean
+  readonly #protocols: readonly string[] | undefined
+  /** The instances that are `up` with another protocol, by id. */
+  readonly #mismatches = new Map<string, Instance>()
   /** Events to emit when the view is up to date. */
   readonly #pendingEvents: [InstanceEvent, Instance][] = []
   readonly #failureReporter: FailureReporter
@@ -91,7 +94,7 @@ export class ServiceView {
   #expiryTimer: Timer | undefined
 
   /**
-   * @param seesResponses see `Protection`.
+   * @param protocols if set, limits the view to instances that have one of these or none.
    * @param sibling a loaded view of the same service, with the same options.
    * @throws {ConclaveError} `invalid-argument`.
    */
@@ -100,13 +103,13 @@ export class ServiceView {
     prefix: string,
     name: string,
     options: ServiceOptions,
-    seesResponses: boolean,
+    protocols: readonly string[] | undefined,
     sibling?: ServiceView,
   ) {
     checkOptionNames(options, SERVICE_NAMES)
     const { client } = shared
     const { instancesMax = 100_000, blockedMsMax = 60_000 } = options
-    const protection = resolveProtection(options, seesResponses)
+    const protection = resolveProtection(options)
     checkNotNegative(blockedMsMax, 'blockedMsMax')
     checkOptionalFunction(options.accepts, 'accepts')
     checkInteger(instancesMax, 'instancesMax', 1)
@@ -118,7 +121,9 @@ export class ServiceView {
     )
     this.#prefix = prefix
     this.#keysMax = instancesMax
-    this.#accepts = options.accepts ?? (() => true)
+    this.#protocols = protocols
+    const { accepts = () => true } = options
+    this.#accepts = (instance) => this.#hasProtocol(instance) && accepts(instance)
     this.blockedMsMax = blockedMsMax
     this.knownInstances = new KnownInstances(protection, (event, instance) =>
       this.#pendingEvents.push([event, instance]),
@@ -132,14 +137,12 @@ export class ServiceView {
     const hasInvalidListener = () => this.events.has('invalid')
     this.#invalid = createFailureReporter(client, `An instance of '${name}'`, hasInvalidListener)
     this.balancer = new Balancer(client, `the service '${name}'`, options)
-    this.balancer.onRefusal = this.reportRefusal.bind(this)
     this.#cache = this.#openCache()
     this.checks = new InstanceChecks(shared, this.knownInstances, {
       name,
       onResult: () => this.#emitPendingEvents(),
       isConnected: () => this.#isConnected,
     })
-    this.balancer.evidence = this.checks.evidence
     if (sibling !== undefined)
       this.#siblingStart = new Promise((resolve) => {
         const start = () => this.#startFromSibling(resolve)
@@ -163,6 +166,13 @@ export class ServiceView {
     return Object.keys(SERVICE_EVENTS).some((name) => this.events.has(name as keyof ServiceEvents))
   }
 
+  /** See `Service.protocolMismatch`. */
+  get protocolMismatch(): string | undefined {
+    const [other] = this.balancer.size === 0 ? this.#mismatches.values() : []
+    if (other === undefined) return undefined
+    return `the instance '${other.id}' is up, but has the protocol '${other.protocol}'. Register it with '${this.#protocols!.join("' or '")}', or use a client for its protocol`
+  }
+
   /** Resolves when the instances are loaded. */
   async ready({ signal, timeoutMs }: WaitOptions): Promise<void> {
     this.checkOpen()
@@ -172,11 +182,6 @@ export class ServiceView {
       ...(timeoutMs && { timeoutMs }),
     })
     await (this.#sibling ? Promise.race([loading, this.#siblingStart]) : loading)
-  }
-
-  /** Records that an instance accepts no connection. */
-  reportRefusal(instance: Instance, hasResponded = true): void {
-    if (!this.#isClosed) this.checks.reportRefusal(instance, hasResponded)
   }
 
   /** Closes the view. Idempotent. */
@@ -217,7 +222,7 @@ export class ServiceView {
       const instance = readInstance(this.name, this.#parseId(kv.keyString), kv.text())
       const isAccepted = this.#accepts(instance)
       if (discardPromise(isAccepted)) this.#reportPromise()
-      return isAccepted ? { instance, lease: kv.lease } : 'rejected'
+      return isAccepted ? { instance, lease: kv.lease } : { rejected: instance }
     } catch (error) {
       return { error: toError(error) }
     }
@@ -230,6 +235,10 @@ export class ServiceView {
     this.events.emit('error', error)
   }
 
+  #hasProtocol({ protocol }: Instance): boolean {
+    return protocol === '' || (this.#protocols?.includes(protocol.toLowerCase()) ?? true)
+  }
+
   #parseId(key: string): string {
     return key.slice(this.#prefix.length)
   }
@@ -237,6 +246,7 @@ export class ServiceView {
   #handleSync(cache: Cache<ServiceEntry>): void {
     this.#restartCount = 0
     this.#isReady = true
+    this.#mismatches.clear()
     const removedIds = new Set(this.knownInstances.storedIds)
     for (const [key, entry] of cache.entries()) {
       removedIds.delete(this.#parseId(key))
@@ -274,8 +284,13 @@ export class ServiceView {
   /** @param entry undefined if the key was deleted. */
   #applyEntry(key: string, entry: ServiceEntry | undefined): void {
     const id = this.#parseId(key)
-    if (entry === 'rejected') this.knownInstances.withdraw(id)
-    else if (entry !== undefined && !('error' in entry))
+    this.#mismatches.delete(id)
+    if (entry !== undefined && 'rejected' in entry) {
+      const { rejected } = entry
+      if (rejected.status === 'up' && !this.#hasProtocol(rejected))
+        this.#mismatches.set(id, rejected)
+      this.knownInstances.withdraw(id)
+    } else if (entry !== undefined && !('error' in entry))
       this.knownInstances.put(entry.instance, entry.lease)
     else {
       if (entry !== undefined) this.#reportInvalid(key, entry.error)
@@ -300,12 +315,11 @@ export class ServiceView {
 
   /** Schedules the next expiry, unless the store cannot be reached: instances are then kept. */
   #scheduleExpiry(): void {
-    if (this.#expiryTimer !== undefined || !this.#isConnected || this.#isClosed) return
+    this.#expiryTimer?.cancel()
     const { nextExpiryMs } = this.knownInstances
-    if (nextExpiryMs === undefined) return
+    if (nextExpiryMs === undefined || !this.#isConnected || this.#isClosed) return
     const { clock } = this.client
     this.#expiryTimer = clock.after(Math.max(0, nextExpiryMs - clock.now()), () => {
-      this.#expiryTimer = undefined
       this.knownInstances.expire(clock.now())
       this.#emitPendingEvents()
     })
@@ -317,7 +331,6 @@ export class ServiceView {
     this.checks.followConnection()
     this.#disconnectedAtMs = this.client.clock.now()
     this.#expiryTimer?.cancel()
-    this.#expiryTimer = undefined
     this.#failureReporter.reportDisconnect(error)
     this.events.emit('disconnected', error)
   }

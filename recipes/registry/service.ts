@@ -16,7 +16,6 @@ import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting
 import { PICK_NAMES, type PickOptions } from './balancer.js'
 import { hasSameAddress, type Instance } from './instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'
-import type { CallEvidence } from './presence/call-evidence.js'
 import type { ServiceEvents } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
@@ -58,7 +57,7 @@ export class Service implements AsyncDisposable {
     return this.#view.connected
   }
 
-  /** Whether instances get requests although they have vanished or ended. See `protectThreshold`. */
+  /** Whether instances get requests although they are in doubt. See `protectThreshold`. */
   get protecting(): boolean {
     return this.#view.knownInstances.isProtecting
   }
@@ -91,9 +90,9 @@ export class Service implements AsyncDisposable {
     return shown !== undefined && shown.status !== 'down' && hasSameAddress(shown, instance)
   }
 
-  /** @internal Takes the outcomes of requests that another balancer has picked instances for. */
-  get evidence(): CallEvidence {
-    return this.#view.checks.evidence
+  /** @internal Set if no instance can be picked, but one with another protocol is up. Part of a message. */
+  get protocolMismatch(): string | undefined {
+    return this.#view.protocolMismatch
   }
 
   /** @internal Set while no instance can be picked, but one may return in a moment. Never rejects. */
@@ -113,17 +112,11 @@ export class Service implements AsyncDisposable {
     return this.#view.blockedMsMax
   }
 
-  /** @internal Records that an instance which has responded before no longer accepts connections. */
-  reportRefusal(instance: Instance): void {
-    this.#view.reportRefusal(instance)
-  }
-
   /**
    * All instances, whatever their status, sorted by id; none before {@link ready}.
    *
-   * A registered instance that gets no requests, because it has stopped listening or another
-   * process has registered its address, shows as `down` until it renews its lease or writes its
-   * key.
+   * A registered instance that gets no requests, because it has refused a probe or another process
+   * has registered its address, shows as `down` until it renews its lease or writes its key.
    */
   instances(): Instance[] {
     return [...this.#view.knownInstances.shown.values()]
@@ -164,7 +157,9 @@ export class Service implements AsyncDisposable {
         'failed-precondition',
         `The instances of the service '${this.name}' are not loaded yet. Await ready() before the first pick().`,
       )
-    return this.#view.balancer.pick(options)
+    const why = this.protocolMismatch
+    if (why === undefined) return this.#view.balancer.pick(options)
+    throw new ConclaveError('unavailable', `Could not call the service '${this.name}': ${why}.`)
   }
 
   /**

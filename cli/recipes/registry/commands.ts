@@ -76,7 +76,7 @@ export function addExportFlags(services: Command): void {
     .addOption(
       durationFlag(
         'protect',
-        'Time to keep the last instances of a service after they have vanished (default: 1m)',
+        'Time to keep vanished instances as a last resort (default: 1h for HTTP and gRPC, otherwise 1m)',
       ).default(undefined),
     )
 }

@@ -1,9 +1,11 @@
 /** The exporter on a store in this process. */
 
+import dns from 'node:dns'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { isIP } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeEach, expect, test } from '@jest/globals'
+import { beforeEach, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
 import type { Client } from '../../../client/index.js'
 import { cleanups } from '../../../test/support/cleanups.js'
@@ -19,6 +21,13 @@ let store: ReplaceableStore
 let client: Client
 let folder: string
 let file: string
+
+const { lookup } = dns
+// The hosts are made up, so the probes of vanished instances get no result.
+jest
+  .spyOn(dns, 'lookup')
+  .mockImplementation(((host: string, ...rest: [never, never]) =>
+    isIP(host) ? lookup(host, ...rest) : undefined) as never)
 
 beforeEach(async () => {
   store = await ReplaceableStore.start()

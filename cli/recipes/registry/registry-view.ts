@@ -1,4 +1,4 @@
-/** The instances of all services of a registry, with the protection against mass removal. */
+/** The instances of all services of a registry, with the vanished ones as a last resort. */
 
 import { isIP } from 'node:net'
 import type { Cache, Keyspace, KeyValue } from '../../../client/index.js'
@@ -69,9 +69,8 @@ export class RegistryView {
     this.client = client
     this.prefix = `${prefix}/`
     this.#shared = new SharedChecks(client, prefix)
-    const options = protectMs === undefined ? {} : { protectMs }
-    this.#protection = resolveProtection(options, false)
-    this.#protectMs = this.#protection.silentMsMax
+    this.#protection = resolveProtection({ protectMs })
+    this.#protectMs = this.#protection.shortMs
   }
 
   /** Follows the registry until the signal aborts. @throws {CliError} if the user is refused. */
@@ -195,7 +194,7 @@ export class RegistryView {
       for (const listener of this.#listeners) listener.onInstance(state)
     })
     const options = { onResult: () => this.#tidy(name), isConnected: () => this.#isConnected }
-    const checks = new InstanceChecks(this.#shared, known, { ...options, name, mayLackRoute: true })
+    const checks = new InstanceChecks(this.#shared, known, { ...options, name })
     this.#services.set(name, { label, known, checks })
     this.#seenLabels?.add(label)
     return known

@@ -33,8 +33,6 @@ const TRANSIENT_FAILURE = 2
 
 /** Statuses that count as failures of the instance. */
 const FAILURE_STATUSES: readonly status[] = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED]
-/** Statuses that grpc-js makes of a proxy's other error pages. */
-const UNCLEAR_STATUSES: readonly status[] = [status.UNIMPLEMENTED, status.UNKNOWN, status.INTERNAL]
 
 /**
  * How long the first calls wait for the other instances once one is connected, in milliseconds.
@@ -144,7 +142,6 @@ class Connections {
     this.#helper = helper
     this.#channelOptions = channelOptions
     this.#balancer = new Balancer(service.client, `the service '${service.name}'`, options)
-    this.#balancer.evidence = service.evidence
     for (const instance of service.instances()) this.#put(instance)
     service.on('up', this.#onPut).on('change', this.#onPut).on('down', this.#onDown)
     this.#reportState()
@@ -182,15 +179,11 @@ class Connections {
   #connect(instance: Instance): void {
     const address = { host: instance.address, port: instance.port }
     const subchannel = this.#helper.createSubchannel(address, this.#channelOptions)
-    let wasReady = subchannel.getConnectivityState() === connectivityState.READY
-    const listener: Connection['listener'] = (_subchannel, _before, state, _keepalive, error) => {
+    const listener: Connection['listener'] = (_subchannel, _before, _state, _keepalive, error) => {
       if (this.#byId.get(instance.id) !== connection) return
       this.#lastError = error || this.#lastError
       this.#follow(connection)
       this.#reportState()
-      wasReady ||= state === connectivityState.READY
-      if (wasReady && /ECONNREFUSED|EHOSTUNREACH/.test(error ?? ''))
-        this.#service.reportRefusal(instance)
     }
     const monitored = monitorCalls(subchannel, this.#service, instance)
     const connection: Connection = { instance, subchannel, monitored, listener }
@@ -267,7 +260,6 @@ class Connections {
       return { ...none, pickResultType: QUEUE }
     const picked = this.#balancer.pick()
     const onCallEnded = (code: status): void => {
-      if (UNCLEAR_STATUSES.includes(code)) picked.report('unclear')
       if (code === status.CANCELLED) picked[Symbol.dispose]()
       else picked.done(FAILURE_STATUSES.includes(code) ? status[code] : undefined)
     }
@@ -276,7 +268,8 @@ class Connections {
   }
 
   #describeFailure(): string {
-    const { name } = this.#service
+    const { name, protocolMismatch } = this.#service
+    if (protocolMismatch) return `Could not call the service '${name}': ${protocolMismatch}.`
     if (this.#byId.size === 0)
       return `The registry has no instance of the service '${name}' that is up and has the protocol 'grpc' or none.`
     return `Could not connect to any instance of the service '${name}'. Last error: ${this.#lastError}`

@@ -22,13 +22,10 @@ export function monitorCalls(
       onReceiveMetadata: (received) => listener.onReceiveMetadata(received),
       onReceiveMessage(message) {
         monitor.reset()
-        // A stream may last for hours, so its first message ends the instance's trial.
-        report('answer')
         listener.onReceiveMessage(message)
       },
       onReceiveStatus(received) {
         monitor.remove(request)
-        report('none')
         listener.onReceiveStatus(received)
       },
     }
@@ -37,7 +34,6 @@ export function monitorCalls(
       onSilent: () => call.cancelWithStatus(status.UNAVAILABLE, describeSilence(instance)),
     }
     const monitor = SilenceMonitor.add(service, instance, request)
-    const report = service.evidence.begin(instance)
     return call
   }
   const monitored = Object.create(real, { createCall: { value: createCall } })

@@ -14,7 +14,7 @@ import type { Timer } from '../../../client/index.js'
 import { messageOf } from '../../../client/internal.js'
 import type { Registry } from '../../registry/registry.js'
 import type { Service } from '../../registry/service.js'
-import { type ServiceOptions, withProtocols } from '../../registry/service-options.js'
+import type { ServiceOptions } from '../../registry/service-options.js'
 import { createEndpoints, type GrpcEndpoint } from './grpc-endpoints.js'
 import { RegistryPolicyConfig } from './grpc-load-balancer.js'
 
@@ -75,26 +75,23 @@ export class ServicePool {
 
   constructor(registry: Registry, options: ServiceOptions) {
     this.registry = registry
-    this.options = withProtocols(options, ['grpc', 'grpcs'])
+    this.options = options
   }
 
-  /** @param hasOwnPolicy whether a policy of grpc-js picks the instances, which reports no outcomes. */
-  acquire(name: string, hasOwnPolicy: boolean): Service {
-    const key = `${name}/${hasOwnPolicy}`
-    let entry = this.#views.get(key)
+  acquire(name: string): Service {
+    let entry = this.#views.get(name)
     if (entry === undefined) {
-      entry = { service: this.registry.service(name, this.options, !hasOwnPolicy), users: 0 }
-      this.#views.set(key, entry)
+      entry = { service: this.registry.service(name, this.options, ['grpc', 'grpcs']), users: 0 }
+      this.#views.set(name, entry)
     }
     entry.users++
     return entry.service
   }
 
-  release(name: string, hasOwnPolicy: boolean): void {
-    const key = `${name}/${hasOwnPolicy}`
-    const entry = this.#views.get(key)
+  release(name: string): void {
+    const entry = this.#views.get(name)
     if (entry === undefined || --entry.users > 0) return
-    this.#views.delete(key)
+    this.#views.delete(name)
     entry.service.close()
   }
 
@@ -153,7 +150,7 @@ export class RegistryResolver {
       return
     }
     try {
-      this.#service = servicePool.acquire(this.#target.path, this.#hasOwnPolicy)
+      this.#service = servicePool.acquire(this.#target.path)
     } catch (error) {
       queueMicrotask(() => this.#reportError(messageOf(error)))
       return
@@ -181,7 +178,7 @@ export class RegistryResolver {
     this.#reportTimer = undefined
     this.#service = undefined
     this.#reportedEndpoints = undefined
-    this.#servicePool?.release(this.#target.path, this.#hasOwnPolicy)
+    this.#servicePool?.release(this.#target.path)
   }
 
   /** Reports a change later. The registry's policy needs no report: it follows the view. */

@@ -21,14 +21,10 @@ import {
 } from '../../../client/internal.js'
 import { checkSynchronous } from '../../core/checks/promises.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
-import { HttpServices, type RequestedName } from '../../registry/http-services.js'
-import { classifyStatus } from '../../registry/presence/call-evidence.js'
+import { isGatewayFailure } from '../../registry/host/http-attempt.js'
+import { HTTP_PROTOCOLS, HttpServices, type RequestedName } from '../../registry/http-services.js'
 import type { Registry } from '../../registry/registry.js'
-import {
-  SERVICE_NAMES,
-  type ServiceOptions,
-  withProtocols,
-} from '../../registry/service-options.js'
+import { SERVICE_NAMES, type ServiceOptions } from '../../registry/service-options.js'
 import { InstanceAgents } from './undici-agents.js'
 import { LegacyHandlerAdapter } from './undici-legacy-handler.js'
 import { RegistryRequest, type RequestRules } from './undici-request.js'
@@ -123,9 +119,8 @@ class RegistryDispatcher extends Dispatcher {
     } = options
     this.#agent = agent ?? new Agent()
     this.#suffix = suffix.toLowerCase()
-    const httpOptions = withProtocols(viewOptions, ['http', 'https'])
     this.#rules = {
-      services: new HttpServices(registry, httpOptions, readyTimeoutMs),
+      services: new HttpServices(registry, viewOptions, readyTimeoutMs, HTTP_PROTOCOLS),
       getAgent: (service, instance) => agent ?? this.#instanceAgents.get(service, instance),
       retries: attemptsMax - 1,
       key: (request) => checkSynchronous(key(request), 'key'),
@@ -215,8 +210,4 @@ function checkDispatcherOptions(options: RegistryDispatcherOptions): void {
   checkPositive(readyTimeoutMs, 'readyTimeoutMs')
   checkOptionalFunction(options.key, 'key')
   checkOptionalFunction(options.isFailure, 'isFailure')
-}
-
-function isGatewayFailure(status: number): boolean {
-  return classifyStatus(status) === 'failure'
 }

@@ -21,7 +21,6 @@ import {
 import type { HttpServices, RequestedName } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
-import { classifyStatus } from '../../registry/presence/call-evidence.js'
 import type { Service } from '../../registry/service.js'
 
 type Controller = Dispatcher.DispatchController
@@ -131,7 +130,6 @@ export class RegistryRequest implements Handler {
     if (statusCode >= 200) {
       this.#status = statusCode
       this.#isFailure = this.#rules.isFailure(statusCode)
-      this.#picked?.report(this.#isFailure ? 'failure' : classifyStatus(statusCode))
     }
     this.#handler.onResponseStart?.(controller, statusCode, headers, statusMessage)
   }
@@ -150,8 +148,9 @@ export class RegistryRequest implements Handler {
   }
 
   #handleFailure(failure: AttemptFailure): void {
-    const { error, isAbandoned } = failure
+    const { error, isAbandoned, isOwn } = failure
     if (isAbandoned) this.#picked?.done(error)
+    else if (isOwn && !this.#controller?.aborted) this.#picked?.[Symbol.dispose]()
     else this.#reportError(error)
     if (this.#retriesLeft > 0 && this.#canRetry(failure)) {
       this.#retriesLeft--
@@ -178,9 +177,9 @@ export class RegistryRequest implements Handler {
     else this.#picked?.[Symbol.dispose]()
   }
 
-  #canRetry({ error, stage, isAbandoned, isRepeatable }: AttemptFailure): boolean {
+  #canRetry({ error, stage, isAbandoned, isOwn, isRepeatable }: AttemptFailure): boolean {
     if (isAbandoned) return isRepeatable && (stage === 'connecting' || this.#isIdempotent)
-    if (stage !== 'connecting' || isCallerError(error)) return false
+    if (stage !== 'connecting' || isOwn || isCallerError(error)) return false
     return this.#isIdempotent || isConnectError(error)
   }
 
@@ -253,5 +252,5 @@ function copyValue(value: unknown): unknown {
 function isCallerError(error: unknown): boolean {
   const [name, code] = [readProperty(error, 'name'), readProperty(error, 'code')]
   if (name === 'AbortError' || error instanceof ConclaveError) return true
-  return code === 'UND_ERR_INVALID_ARG' || code === 'UND_ERR_ABORTED'
+  return code === 'UND_ERR_ABORTED'
 }

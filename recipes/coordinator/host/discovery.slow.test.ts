@@ -104,24 +104,6 @@ test('a crashed instance gets no requests once another service registers its add
   await untilPickable(app, 'a')
 })
 
-test('an instance that has refused a connection gets no requests until it renews its lease', async () => {
-  const app = createCaller()
-  const [a, b] = await Promise.all([listen('a'), listen('b')])
-  const [port, lease] = [portOf(a), await register('orders/a', portOf(a))]
-  await register('orders/b', portOf(b))
-  const callTwice = async () => `${[await call(app), await call(app)].sort()}`
-  expect(await callTwice()).toBe('a,b')
-  await once(a.close(), 'close')
-  expect(await callTwice()).toBe('b,b')
-  await listen('successor', port)
-  expect(await callTwice()).toBe('b,b')
-  // One renewal may be the dead process's last.
-  await renewLater(lease)
-  expect(await callTwice()).toBe('b,b')
-  await renewLater(lease)
-  await waitFor('the instance to return', async () => (await callTwice()) === 'b,successor')
-})
-
 /** Starts a request to a listener that reads nothing, and lets it vanish. Returns its connections. */
 async function callBlocked(app: Coordinator) {
   const sockets: Socket[] = []

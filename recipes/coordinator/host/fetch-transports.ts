@@ -112,6 +112,11 @@ async function fetchByAddress(
   const { host, pathname, search } = new URL(url)
   const options = { ...init, ...(await readOptions(call.request, isStream)) }
   let response!: Response
+  let isOwn = false
+  if (options.body instanceof ReadableStream)
+    options.body = watchUpload(options.body, () => {
+      isOwn = true
+    })
   await call.send(host, async ({ instance }) => {
     const isRepeatable = isSafeMethod(method)
     try {
@@ -121,10 +126,25 @@ async function fetchByAddress(
       // A refused connection may be that of a redirect.
       const isFinal = isStream || (!isRepeatable && init.redirect === 'follow')
       const error = (readProperty(thrown, 'cause') ?? thrown) as Error
-      return { error, stage: isFinal ? 'responding' : 'sent', isAbandoned: false, isRepeatable }
+      const stage = isFinal ? 'responding' : 'sent'
+      return { error, stage, isAbandoned: false, isOwn, isRepeatable }
     }
   })
   return response
+}
+
+/** Passes a body on, and calls `onError` if reading it fails. */
+function watchUpload(body: ReadableStream, onError: () => void): ReadableStream {
+  const reader = body.getReader()
+  const pull = async (controller: ReadableStreamDefaultController) => {
+    const { done, value } = await reader.read().catch((error) => {
+      onError()
+      throw error
+    })
+    if (done) controller.close()
+    else controller.enqueue(value)
+  }
+  return new ReadableStream({ pull, cancel: (why) => reader.cancel(why) }, { highWaterMark: 0 })
 }
 
 /** Returns the options with which `fetch` sends a request when it gets a URL instead of the `Request`. */

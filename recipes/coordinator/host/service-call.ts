@@ -7,13 +7,13 @@ import {
   type AttemptFailure,
   type AttemptOptions,
   isConnectError,
+  isGatewayFailure,
   isSafeMethod,
   listExcluded,
 } from '../../registry/host/http-attempt.js'
 import type { HttpServices } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
-import { classifyStatus } from '../../registry/presence/call-evidence.js'
 import type { Service } from '../../registry/service.js'
 import { createUnreachableError, NONE_IS_UP, RETRY_MS } from '../service-lookup.js'
 
@@ -44,6 +44,8 @@ export class ServiceCall {
   readonly #getKey: (service: Service) => string | undefined
   /** The instance of each service that has responded. Only it may have what it redirects to. */
   readonly #responders = new Map<string, Target>()
+  /** Why the last pick could have found no instance. */
+  #lack = NONE_IS_UP
 
   constructor(
     services: HttpServices,
@@ -94,16 +96,15 @@ export class ServiceCall {
       tried.push(instance)
       const result = await attempt({ service, instance, tried, mayRepeat: moves < MOVES_MAX })
       if (typeof result === 'number') {
-        const outcome = classifyStatus(result)
-        picked?.report(outcome)
-        picked?.done(outcome === 'failure' ? `status ${result}` : undefined)
+        picked?.done(isGatewayFailure(result) ? `status ${result}` : undefined)
         this.#responders.set(name, { service, instance })
         return
       }
-      const { error, stage, isAbandoned, isRepeatable } = result
+      const { error, stage, isAbandoned, isOwn, isRepeatable } = result
       if (signal.aborted) picked?.done(isTimeout(signal.reason) ? 'timeout' : CANCELLATION)
+      else if (isOwn) picked?.[Symbol.dispose]()
       else picked?.done(error)
-      if (stage === 'responding') throw error
+      if (isOwn || stage === 'responding') throw error
       const mayRepeat = isAbandoned
         ? moves++ < MOVES_MAX
         : isBroken(error) && repeats++ < REPEATS_MAX
@@ -115,6 +116,7 @@ export class ServiceCall {
 
   #pick(name: string, tried: readonly Instance[]): Promise<Target> {
     return this.#useService(name, (service) => {
+      this.#lack = service.protocolMismatch ?? NONE_IS_UP
       const picked = service.pick({
         key: this.#getKey(service),
         exclude: listExcluded(service, tried),
@@ -132,7 +134,7 @@ export class ServiceCall {
   #createUnavailableError(name: string, tried: readonly Instance[], cause: unknown): ConclaveError {
     // A redirect shows that the first request was carried out.
     const outcomeUnknown = this.#responders.size > 0 && !isSafeMethod(this.request.method)
-    const lack = tried.length === 0 ? NONE_IS_UP : 'no instance accepted a connection'
+    const lack = tried.length === 0 ? this.#lack : 'no instance accepted a connection'
     return createUnreachableError(name, this.#waitMs, lack, cause, outcomeUnknown)
   }
 }

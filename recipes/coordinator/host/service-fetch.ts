@@ -11,10 +11,9 @@ import {
 } from '../../../client/internal.js'
 import { RunningWork } from '../../core/callbacks/running-work.js'
 import { isSafeMethod } from '../../registry/host/http-attempt.js'
-import { HttpServices } from '../../registry/http-services.js'
+import { HTTP_PROTOCOLS, HttpServices } from '../../registry/http-services.js'
 import type { Registry } from '../../registry/registry.js'
 import type { Service } from '../../registry/service.js'
-import { withProtocols } from '../../registry/service-options.js'
 import type { DiscoveryOptions } from '../options.js'
 import { chooseKey, LOAD_MS, WAIT_MS } from '../service-lookup.js'
 import { fetchFromService } from './fetch-transports.js'
@@ -39,7 +38,7 @@ export class ServiceFetch {
   constructor(registry: Registry, options: DiscoveryOptions) {
     this.#options = options
     this.#client = registry.client
-    this.#services = new HttpServices(registry, withProtocols(options, ['http', 'https']), LOAD_MS)
+    this.#services = new HttpServices(registry, options, LOAD_MS, HTTP_PROTOCOLS)
   }
 
   /** See `Coordinator.fetch`. */

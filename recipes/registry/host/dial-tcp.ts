@@ -2,46 +2,31 @@
 
 import { connect } from 'node:net'
 import { afterLookup } from '../../../client/internal.js'
-import type { Dial, LinkListener } from '../presence/probe.js'
+import type { Dial } from '../presence/probe.js'
 import { createProbeLookup } from './probe-lookups.js'
 
-/** Idle time before TCP keepalives begin. Ten more seconds without a reply end the connection. */
-export const KEEP_ALIVE_MS = 1_000
-
 /** A {@link Dial} whose connections do not keep the process alive. */
-export const dialTcp: Dial = ({ address: host, port }, events) => {
+export const dialTcp: Dial = ({ address: host, port }, onDial, onResult) => {
   const { lookup, cancel } = createProbeLookup()
-  const socket = connect({
-    host,
-    port,
-    lookup,
-    keepAlive: true,
-    keepAliveInitialDelay: KEEP_ALIVE_MS,
-  })
-  const end = (cause: Parameters<LinkListener['onEnd']>[0]) => {
-    if (isOver) return
-    destroy()
-    events.onEnd(cause)
-  }
-  const destroy = () => {
-    isOver = true
+  const socket = connect({ host, port, lookup })
+  let isPending = true
+  afterLookup(socket, host, () => isPending && onDial())
+  socket
+    .on('connect', () => {
+      isPending = false
+      socket.end()
+      onResult('listening')
+    })
+    .once('data', (data: Buffer) => isHttp(data) || onResult('foreign'))
+    .on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (isPending) onResult(code === 'ECONNREFUSED' ? 'refused' : 'unreachable')
+    })
+    .unref()
+  return () => {
+    isPending = false
     cancel()
     socket.destroy()
   }
-  let isOver = false
-  afterLookup(socket, host, events.onDial)
-  socket
-    .on('connect', () => events.onConnect(socket.remoteAddress))
-    .once('data', (data: Buffer) => {
-      if (!socket.writableEnded && !isHttp(data)) end('foreign')
-    })
-    .on('end', () => end('closed'))
-    .on('error', ({ code = '' }: NodeJS.ErrnoException) =>
-      end(/^E(CONNREFUSED|CONNRESET|PIPE|NOTCONN)$/.test(code) ? 'reset' : 'unreachable'),
-    )
-    .resume()
-    .unref()
-  return { hangUp: () => void socket.end(), destroy }
 }
 
 /** Whether a server's first bytes are a response of HTTP/1, the settings of HTTP/2, or an alert of TLS. */

@@ -21,6 +21,8 @@ export interface AttemptFailure {
   readonly stage: 'connecting' | 'sent' | 'responding'
   /** Whether the attempt was given up because the instance has vanished or is silent. */
   readonly isAbandoned: boolean
+  /** Whether the request itself has caused the error, as with a refused header or a broken upload. */
+  readonly isOwn: boolean
   /** Whether sending the request again can do no harm. */
   readonly isRepeatable: boolean
 }
@@ -56,6 +58,11 @@ const HANDLER_METHODS = Object.entries({
 
 const CONNECT_ERROR_CODE =
   /^(ECONNREFUSED|E(HOST|NET)UNREACH|ENOTFOUND|EAI_AGAIN|EADDRNOTAVAIL|UND_ERR_CONNECT_TIMEOUT|ERR_INVALID_URL)$/
+
+const BAD_REQUEST_CODE = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MISMATCH)$/
+/** The code and system call of an error from an open connection. An upload can throw anything. */
+const CONNECTION_ERROR =
+  /^(UND_ERR_|HPE_|ERR_(HTTP2|SSL|TLS)_|E(CONNRESET|PIPE|TIMEDOUT|(HOST|NET)UNREACH) (read|write))/
 
 /** For each instance, the index of the addressing that has last led to a connection. */
 const lastAddressings = new WeakMap<Instance, number>()
@@ -159,7 +166,8 @@ export class HttpAttempt implements PendingRequest {
     // A server can refuse an unknown name in many ways. A `RetryAgent` reports the start early.
     const mayBeHandshake =
       this.#stage === 'connecting' ? !isConnectError(error) : isWrongName(error)
-    if (!mayBeHandshake || this.#stage === 'responding') this.#fail(error, false)
+    if (!mayBeHandshake || this.#stage === 'responding' || this.#isOwn(error))
+      this.#fail(error, false)
     else if (errors.push(error) === this.#addressings.length)
       this.#fail(errors.find((one) => !isWrongName(one)) ?? errors[0]!, false)
     else {
@@ -176,13 +184,22 @@ export class HttpAttempt implements PendingRequest {
     return this.#stage === 'sent' && isSafeMethod(method) && !body
   }
 
+  #isOwn(error: Error): boolean {
+    const { body } = this.#options.request
+    const code = String(readProperty(error, 'code'))
+    if (BAD_REQUEST_CODE.test(code)) return true
+    if (this.#stage === 'connecting') return readProperty(body, 'errored') === error
+    if (!body || readProperty(error, 'name') === 'HTTPParserError') return false
+    return !CONNECTION_ERROR.test(`${code} ${readProperty(error, 'syscall')}`)
+  }
+
   #fail(error: Error, isAbandoned: boolean): void {
     if (this.#error !== undefined) return
     this.#error = error
     this.#monitor.remove(this)
     if (isAbandoned) this.#abort?.(error)
-    const isRepeatable = this.#isRepeatable()
-    this.#options.onFailure({ error, stage: this.#stage, isAbandoned, isRepeatable })
+    const [isRepeatable, isOwn] = [this.#isRepeatable(), !isAbandoned && this.#isOwn(error)]
+    this.#options.onFailure({ error, stage: this.#stage, isAbandoned, isOwn, isRepeatable })
   }
 }
 
@@ -191,6 +208,11 @@ export function listExcluded(service: Service, tried: readonly Instance[]): stri
   return tried
     .filter((one) => hasSameAddress(one, service.findStored(one.id) ?? one))
     .map(({ id }) => id)
+}
+
+/** Whether a status counts as a failure for the circuit breaker. */
+export function isGatewayFailure(status: number): boolean {
+  return status >= 502 && status <= 504
 }
 
 /** Whether requests with this method have no effect. */

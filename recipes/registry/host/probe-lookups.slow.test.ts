@@ -14,7 +14,7 @@ test('probes look up one name at a time, each once, and none after they have sto
     let destroy!: () => void
     const ended = new Promise((onEnd) => {
       const instance = createInstance({ name: 's', id: 'i', address, port: 1 }, () => '')
-      ;({ destroy } = dialTcp(instance, { onDial() {}, onConnect() {}, onEnd }))
+      destroy = dialTcp(instance, () => {}, onEnd)
     })
     return { ended, destroy }
   }

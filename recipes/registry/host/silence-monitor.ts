@@ -12,9 +12,10 @@ import { connect, isIP, type Socket } from 'node:net'
 import type { Timer } from '../../../client/index.js'
 import { hasSameAddress, hostPort, type Instance } from '../instance.js'
 import type { Service } from '../service.js'
-import { KEEP_ALIVE_MS } from './dial-tcp.js'
 
 const CHECK_INTERVAL_MS = 250
+/** Idle time before TCP keepalives begin. Ten more seconds without a reply end the connection. */
+const KEEP_ALIVE_MS = 1_000
 /** How long an instance may be silent once its key has vanished, in milliseconds. */
 const VANISHED_SILENCE_MS = 2_000
 /** The same if it has left on purpose, or if the store cannot be reached. */

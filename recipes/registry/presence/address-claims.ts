@@ -8,6 +8,7 @@
  * its lease. As long as that lease lasts, neither takes the address from the other.
  */
 
+import { EventEmitter } from 'node:events'
 import type { Cache, Keyspace, KeyValue } from '../../../client/index.js'
 import { runInCleanContext } from '../../../client/internal.js'
 import { mayBeVirtualHost } from '../host/http-addressing.js'
@@ -48,8 +49,9 @@ export class AddressClaims {
   readonly #proofs = new Map<string, number>()
   /** The waits for a renewal that would show a shared address, by key. */
   readonly #renewals = new Map<string, AbortController>()
-  readonly #byAddress = new Listeners<void>()
-  readonly #byService = new Listeners<string>()
+  /** Has the events `address/<address>` and `service/<name>`. */
+  readonly #events = new EventEmitter().setMaxListeners(0)
+  readonly #followers = { address: 0, service: 0 }
   #cache: Cache<Claim | undefined> | undefined
   /** Whether following the registry has failed, so that it is tried again only for an instance in doubt. */
   #hasFailed = false
@@ -76,7 +78,7 @@ export class AddressClaims {
       if (!isStopped && [...(this.#claims.get(address)?.values() ?? [])].some(isRival)) onTaken()
     }
     queueMicrotask(check)
-    const stop = this.#follow(this.#byAddress, address, check)
+    const stop = this.#follow('address', address, check)
     return () => {
       isStopped = true
       stop()
@@ -88,22 +90,25 @@ export class AddressClaims {
    * that only this service has had. Returns a function that stops it.
    */
   followService(name: string, onTaken: (id: string) => void): () => void {
-    const stop = this.#follow(this.#byService, name, onTaken)
+    const stop = this.#follow('service', name, onTaken)
     for (const address of this.#contested) this.#findSharers(address)
     return stop
   }
 
-  #follow<T>(listeners: Listeners<T>, name: string, listener: (value: T) => void): () => void {
-    listeners.add(name, listener)
-    this.#openOrClose()
-    return () => {
-      listeners.delete(name, listener)
+  #follow(kind: 'address' | 'service', name: string, listener: (id: string) => void): () => void {
+    const change = (method: 'on' | 'off') => {
+      const event = `${kind}/${name}`
+      this.#followers[kind] -= this.#events.listenerCount(event)
+      this.#followers[kind] += this.#events[method](event, listener).listenerCount(event)
       this.#openOrClose()
     }
+    change('on')
+    return () => change('off')
   }
 
   #openOrClose(): void {
-    const isNeeded = !this.#byAddress.isEmpty || (!this.#byService.isEmpty && !this.#hasFailed)
+    const isNeeded =
+      this.#followers.address > 0 || (this.#followers.service > 0 && !this.#hasFailed)
     if (isNeeded && !this.#client.closed) this.#cache ??= runInCleanContext(() => this.#open())
     else this.#close()
   }
@@ -149,7 +154,7 @@ export class AddressClaims {
     const { address } = claim
     this.#claims.set(address, (this.#claims.get(address) ?? new Map()).set(key, { ...claim, atMs }))
     if (this.#claims.get(address)!.size > 1) this.#contested.add(address)
-    this.#byAddress.emit(address, undefined)
+    this.#events.emit(`address/${address}`)
   }
 
   #delete(key: string, { address }: Claim): void {
@@ -176,7 +181,9 @@ export class AddressClaims {
           one.revision >= first.revision &&
           one.service !== first.service &&
           one.lease !== first.lease &&
-          (this.#byService.has(first.service) || this.#byService.has(one.service)) &&
+          [first, one].some(
+            ({ service }) => this.#events.listenerCount(`service/${service}`) > 0,
+          ) &&
           !this.#isShared(one, first),
       )
       if (later.length > 0) runInCleanContext(() => void this.#awaitRenewal(key, first, later))
@@ -212,7 +219,7 @@ export class AddressClaims {
     const isRecent = other.atMs !== undefined && this.#client.clock.now() - other.atMs < RECENT_MS
     // One renewal is enough here: if it was a dead instance's last, its lease ends soon.
     if (!isRecent && !this.#proofs.has(toPair(other, service)))
-      this.#byService.emit(other.service, other.id)
+      this.#events.emit(`service/${other.service}`, other.id)
   }
 
   #decode(kv: KeyValue): Claim | undefined {
@@ -232,30 +239,4 @@ export class AddressClaims {
 /** Names an instance and the service that has registered its address later. */
 function toPair({ address, lease, service }: Holder, neighbour: string): string {
   return `${address}/${lease}/${service}/${neighbour}`
-}
-
-/** Listeners by name. */
-class Listeners<T> {
-  readonly #all = new Map<string, Set<(value: T) => void>>()
-
-  get isEmpty(): boolean {
-    return this.#all.size === 0
-  }
-
-  has(name: string): boolean {
-    return this.#all.has(name)
-  }
-
-  add(name: string, listener: (value: T) => void): void {
-    this.#all.set(name, (this.#all.get(name) ?? new Set<typeof listener>()).add(listener))
-  }
-
-  delete(name: string, listener: (value: T) => void): void {
-    const listeners = this.#all.get(name)
-    if (listeners?.delete(listener) && listeners.size === 0) this.#all.delete(name)
-  }
-
-  emit(name: string, value: T): void {
-    for (const listener of this.#all.get(name) ?? []) listener(value)
-  }
 }

@@ -3,15 +3,18 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { RecipeSimulation } from '../../../test/support/simulated-cluster/recipe-simulation.js'
 import { type NewInstance, Registry, type Service, type ServiceOptions } from '../../index.js'
-import { classifyStatus } from './call-evidence.js'
+import type { ProbeResult } from './probe.js'
 
 let sim: RecipeSimulation
 /** The ids of the instances that a probe has connected to. */
 let dialled: string[]
+/** What a probe finds, by id. Default: `listening`. */
+let results: Record<string, ProbeResult>
 
 beforeEach(async () => {
   sim = await RecipeSimulation.start()
   dialled = []
+  results = { db: 'foreign' }
 })
 afterEach(() => sim.stop())
 
@@ -22,20 +25,16 @@ async function register(id: string, fields: Partial<NewInstance> = {}) {
   return worker
 }
 
-/** Opens a view for which every address answers. Instances with the id `db` greet like MySQL. */
-async function open(seesResponses: boolean, options: ServiceOptions = {}) {
+async function open(options: ServiceOptions = {}) {
   const worker = sim.worker('caller')
   const { clock } = worker.client
   const registry = new Registry(worker.client, 'services')
-  registry.checks.dial = ({ id }, events) => {
+  registry.checks.dial = ({ id }, _onDial, onResult) => {
     dialled.push(id)
-    let timer = clock.after(1, () => (id === 'db' ? events.onEnd('foreign') : events.onConnect(id)))
-    const hangUp = () => {
-      timer = clock.after(1, () => events.onEnd('closed'))
-    }
-    return { hangUp, destroy: () => timer.cancel() }
+    const timer = clock.after(1, () => onResult(results[id] ?? 'listening'))
+    return () => timer.cancel()
   }
-  const service = registry.service('orders', options, seesResponses)
+  const service = registry.service('orders', options)
   await sim.settle(service.ready())
   return { service, worker }
 }
@@ -48,27 +47,45 @@ async function loseLeases(...workers: Awaited<ReturnType<typeof register>>[]): P
 }
 
 test.each([
-  ['mysql', 'a', 0],
-  ['', 'a', 0],
-  ['http', 'db', 1],
-])(
-  "an instance with the protocol '%s' and the id %s gets %d probes",
-  async (protocol, id, count) => {
-    const instance = await register(id, { protocol })
-    const { service, worker } = await open(false)
-    await loseLeases(worker)
-    sim.heal()
+  ['mysql', 'a'],
+  ['http', 'db'],
+])("with the protocol '%s', the instance %s gets one probe and a minute", async (protocol, id) => {
+  const instance = await register(id, { protocol })
+  const { service } = await open()
+  await loseLeases(instance)
+  await sim.run(45_000)
+  expect(list(service)).toBe(id)
+  await sim.run(15_000)
+  expect([list(service), dialled]).toEqual(['', [id]])
+})
+
+test.each(['http', 'GRPC', ''])(
+  "with the protocol '%s', it stays for an hour",
+  async (protocol) => {
+    const instance = await register('a', { protocol })
+    const { service } = await open()
     await loseLeases(instance)
-    expect([list(service), dialled.length]).toEqual([id, count])
+    await sim.run(3_580_000)
+    expect(list(service)).toBe('a')
+    await sim.run(20_000)
+    expect(list(service)).toBe('')
   },
 )
 
+test('an outage causes probes only of HTTP and gRPC instances', async () => {
+  for (const protocol of ['mysql', 'http', 'grpc']) await register(protocol, { protocol })
+  const { service, worker } = await open()
+  results.grpc = 'refused'
+  results.http = 'unreachable'
+  await loseLeases(worker)
+  expect([list(service), new Set(dialled)]).toEqual(['http,mysql', new Set(['http', 'grpc'])])
+})
+
 test('an instance that would get no requests is not probed', async () => {
   const [a, b] = [await register('a'), await register('b')]
-  const standby = await register('standby', { weight: 0 })
   for (const id of ['c', 'd']) await register(id)
-  const { service } = await open(true)
-  await loseLeases(a, standby)
+  const { service } = await open({ protectThreshold: 0.5 })
+  await loseLeases(a)
   expect([list(service), dialled]).toEqual(['b,c,d', []])
   await loseLeases(b)
   expect([list(service), new Set(dialled)]).toEqual(['a,b,c,d', new Set(['a', 'b'])])
@@ -80,54 +97,39 @@ test('an instance that would get no requests is not probed', async () => {
 })
 
 test.each([
-  [true, {}, 'a,b', 'a,b'],
-  [false, {}, 'b', 'b'],
-  [false, { protectThreshold: 0.5 }, 'a,b', 'b'],
-  [false, { protectThreshold: 0.5, protectMs: 600_000 }, 'a,b', 'a,b'],
-])(
-  'seeing responses: %s, %j: uses %s, and later %s',
-  async (seesResponses, options, first, later) => {
-    const [a] = [await register('a'), await register('b')]
-    const { service } = await open(seesResponses, options)
+  [{}, 'b', 'b'],
+  [{ protectThreshold: 0.5 }, 'a,b', 'a,b'],
+  [{ protectThreshold: 0.5, protectMs: 60_000 }, 'a,b', 'b'],
+])('with %j, a caller uses %s, and later %s', async (options, first, later) => {
+  const [a] = [await register('a'), await register('b')]
+  const { service } = await open(options)
+  await loseLeases(a)
+  expect(list(service)).toBe(first)
+  await sim.run(120_000)
+  expect(list(service)).toBe(later)
+})
+
+test.each(['refused', 'unreachable'] as const)(
+  'only the latest probe counts: %s',
+  async (result) => {
+    const a = await register('a')
+    const { service } = await open()
+    results.a = result
     await loseLeases(a)
-    expect(list(service)).toBe(first)
-    await sim.run(120_000)
-    expect(list(service)).toBe(later)
-    await sim.run(3_600_000)
-    expect(list(service)).toBe('b')
+    expect(list(service)).toBe('')
+    results.a = 'listening'
+    await sim.run(3_000)
+    expect(list(service)).toBe('a')
   },
 )
 
-test('the last instance stays while calls to it succeed, and for a minute afterwards', async () => {
-  const a = await register('a', { protocol: 'redis' })
-  const { service } = await open(false)
+test('failed calls eject instances, but leave them listed', async () => {
+  const [a] = [await register('a'), await register('b')]
+  const { service } = await open({ protectThreshold: 0.5 })
   await loseLeases(a)
-  for (let i = 0; i < 6; i++) {
-    service.pick().done()
-    await sim.run(50_000)
-  }
-  await sim.run(11_000)
-  expect(list(service)).toBe('')
-})
-
-test('instances that have all failed share the requests again when one recovers', async () => {
-  const workers = [await register('a'), await register('b'), await register('c')]
-  const { service } = await open(true)
-  await loseLeases(...workers)
-  for (const left of ['b,c', 'c', 'a,b,c']) {
-    service
-      .pick({
-        exclude: service
-          .pickable()
-          .slice(1)
-          .map(({ id }) => id),
-      })
-      .done('status 503')
-    expect(list(service)).toBe(left)
-  }
-  await sim.run(100)
-  service.pick().done()
-  expect(list(service)).toBe('a,b,c')
+  for (const error of [undefined, { code: 'ECONNREFUSED' }])
+    for (let i = 0; i < 20; i++) service.pick().done(error)
+  expect([list(service), service.ejected.length]).toEqual(['a,b', 1])
 })
 
 test.each(['before', 'after'])(
@@ -137,42 +139,15 @@ test.each(['before', 'after'])(
     if (order === 'before') await registerNeighbour()
     const a = await register('a')
     if (order === 'after') await registerNeighbour()
-    const { service } = await open(true)
+    const { service } = await open()
     await sim.run(5_000)
     await loseLeases(a)
     expect(list(service)).toBe('a')
   },
 )
 
-test.each([
-  [404, 'b'],
-  [302, 'b'],
-  [500, 'b'],
-  [304, 'a,b'],
-  [401, 'a,b'],
-])(
-  'a trial with the status %d, which a registered instance sends too, leaves %s',
-  async (status, left) => {
-    const [a] = [await register('a'), await register('b')]
-    const { service } = await open(true)
-    await loseLeases(a)
-    for (const id of ['a', 'b']) service.pick({ exclude: [id] }).report(classifyStatus(status))
-    expect(list(service)).toBe(left)
-  },
-)
-
-test('the last instance stays through a long cut, although its last call has failed', async () => {
-  const a = await register('a')
-  const { service } = await open(true)
-  await loseLeases(a)
-  service.pick().done()
-  service.pick().done('status 503')
-  await sim.run(120_000)
-  expect(list(service)).toBe('a')
-})
-
 test('an address that two services have shared can later be taken from a dead instance', async () => {
-  const { service } = await open(true)
+  const { service } = await open()
   const registerNeighbour = (id: string) => register(id, { name: 'users', address: 'shared' })
   const first = await register('a', { address: 'shared' })
   await sim.run(2_000)

@@ -4,23 +4,19 @@
  * | instance | check |
  * | --- | --- |
  * | is missing | whether its lease lives |
- * | is not registered, and gets requests, or would if it answered | a probe, and the outcomes of requests |
- * | is registered, but the store cannot be reached | a probe, which can only find that it has ended |
- * | is registered, but has ended | its lease: renewals show that its process is alive after all |
+ * | is not registered, and gets requests, or would if it connected | probes; only one unless it speaks HTTP |
+ * | is registered, but the store cannot be reached | probes, of which only a refusal counts |
+ * | is registered, but has refused a probe | its lease: renewals show that its process is alive after all |
  * | is registered, but another service has registered its address | the same |
- * | gets requests although it is in doubt | also the addresses that others have registered |
+ * | is needed although it is in doubt | also the addresses that others have registered |
  */
 
 import type { Timer } from '../../../client/index.js'
 import { runInCleanContext } from '../../../client/internal.js'
 import { waitAtMost } from '../../core/waiting/time-limit.js'
 import { mayBeVirtualHost } from '../host/http-addressing.js'
-import { hasSameAddress, type Instance } from '../instance.js'
-import type { Presence } from '../instance-rule.js'
-import type { KnownInstance, KnownInstances } from '../known-instances.js'
-import { CallEvidence } from './call-evidence.js'
+import { type KnownInstance, type KnownInstances, speaksHttp } from '../known-instances.js'
 import { waitForRenewal } from './lease-renewal.js'
-import type { ProbeResult } from './probe.js'
 import type { SharedChecks } from './shared-checks.js'
 
 /** Time without the store after which registered instances are probed, in milliseconds. */
@@ -29,8 +25,6 @@ const OUTAGE_MS = 2_000
 const OUTAGE_PROBES_MAX = 64
 /** How long requests wait for an instance whose address may be shared, in milliseconds. */
 const RETURN_MS = 6_000
-/** Other servers can take empty connections for an attack. MySQL blocks the machine that opens them. */
-const PROBED_PROTOCOL = /^(https?|grpcs?)$/i
 
 /** Options for {@link InstanceChecks}. */
 export interface InstanceChecksOptions {
@@ -40,8 +34,6 @@ export interface InstanceChecksOptions {
   onResult(): void
   /** Whether the store can be reached. */
   isConnected(): boolean
-  /** For exporters, which may have no route to the instances: `unreachable` counts as `unknown`. */
-  readonly mayLackRoute?: boolean
 }
 
 type Stop = () => void
@@ -49,18 +41,11 @@ type Check = (this: InstanceChecks, known: KnownInstance) => Stop
 
 /** The checks for the instances of one service. */
 export class InstanceChecks {
-  readonly evidence: CallEvidence
   readonly #shared: SharedChecks
   readonly #known: KnownInstances
   readonly #options: InstanceChecksOptions
   readonly #running = new Map<string, Map<Check, Stop>>()
   readonly #stopFollowing: Stop | undefined
-  /** A late renewal can bring back a dead instance, whose next refusal must count too. */
-  readonly #haveListened = new WeakSet<Instance>()
-  /** The instances whose probe has last found them answering. */
-  readonly #answering = new WeakSet<Instance>()
-  /** The instances that have greeted a probe in another protocol than they have registered. */
-  readonly #foreign = new WeakSet<Instance>()
   readonly #returns = new Set<Promise<unknown>>()
   #outageIds: ReadonlySet<string> | undefined
   #outageTimer: Timer | undefined
@@ -70,33 +55,14 @@ export class InstanceChecks {
     this.#shared = shared
     this.#known = known
     this.#options = options
-    const { seesResponses } = known.protection
-    this.evidence = new CallEvidence(known, seesResponses, {
-      onResponse: (id) => {
-        // A program may report a proxy's error page as a success. That must not cost other requests.
-        if (seesResponses || !known.hasSureInstances) known.extend(id, shared.client.clock.now())
-      },
-      onChange: (id) => this.#reassess(id),
-    })
     known.onChange = (id) => this.#follow(id)
-    const onTaken = (id: string) => this.#observe(id, 'taken')
+    const onTaken = (id: string) => this.#observe(id, { presence: 'taken' })
     this.#stopFollowing = shared.dial && shared.claims.followService(options.name, onTaken)
   }
 
   /** Set while an instance whose address was taken may soon show that it is alive. Never rejects. */
   get pendingReturn(): Promise<unknown> | undefined {
     return this.#returns.size > 0 ? Promise.race(this.#returns) : undefined
-  }
-
-  /** Records that an instance accepts no connection. */
-  reportRefusal(instance: Instance, hasResponded = true): void {
-    const known = this.#known.find(instance.id)
-    if (known === undefined || !hasSameAddress(known.instance, instance)) return
-    // An instance that has never responded may have registered before it listens.
-    if (hasResponded) this.#haveListened.add(known.instance)
-    if (!this.#haveListened.has(known.instance)) return
-    // Without a lease, nothing could show that the instance is back.
-    if (known.presence !== 'taken' && known.lease !== 0n) this.#observe(instance.id, 'ended')
   }
 
   /** Call it when the connection to the store has broken or is back. */
@@ -141,74 +107,46 @@ export class InstanceChecks {
     else this.#running.set(id, running)
   }
 
-  #chooseChecks({ instance, listing, presence }: KnownInstance): Check[] {
-    const { id } = instance
-    const checks: Check[] = this.#known.isProtected(id) ? [this.#followClaims] : []
+  #chooseChecks(known: KnownInstance): Check[] {
+    const { instance, listing, presence } = known
+    const isNeeded = this.#known.isNeeded(instance.id)
+    const checks: Check[] = isNeeded ? [this.#followClaims] : []
     if (listing === 'missing') checks.push(this.#readLease)
     if (listing !== 'registered') {
-      const isForgiven = presence === 'failing' && !this.evidence.hasFailed(instance)
-      if ((this.#known.isWanted(id) || isForgiven) && this.#canProbe(instance))
-        checks.push(this.#probeUnregistered)
-    } else if (presence === 'ended' || presence === 'taken') checks.push(this.#awaitRenewal)
-    else if (instance.status === 'up' && this.#outageIds?.has(id) && this.#canProbe(instance))
+      // Other servers can take empty connections for an attack. MySQL blocks the machine that opens them.
+      if (isNeeded && (speaksHttp(known) || presence === 'unknown')) checks.push(this.#probe)
+    } else if (presence === 'failed' || presence === 'taken') checks.push(this.#awaitRenewal)
+    else if (this.#outageIds?.has(instance.id) && isWorthProbing(known))
       checks.push(this.#probeStored)
     return checks
   }
 
-  #canProbe(instance: Instance): boolean {
-    const isHttp = this.#known.protection.seesResponses || PROBED_PROTOCOL.test(instance.protocol)
-    // A standby gets no requests, and an ingress answers for any instance.
-    const isUseful = instance.weight > 0 && !mayBeVirtualHost(instance)
-    return this.#shared.dial !== undefined && isHttp && isUseful && !this.#foreign.has(instance)
-  }
-
   #followClaims(known: KnownInstance): Stop {
-    return this.#shared.claims.followInstance(known, () =>
-      this.#observe(known.instance.id, 'taken'),
-    )
+    const onTaken = () => this.#observe(known.instance.id, { presence: 'taken' })
+    return this.#shared.claims.followInstance(known, onTaken)
   }
 
   #readLease({ instance, lease }: KnownInstance): Stop {
     let isStopped = false
     void this.#shared.hasLeaseEnded(lease).then((hasEnded) => {
-      if (isStopped) return
-      this.#known.explain(instance.id, hasEnded ? 'vanished' : 'deleted', this.#assess(instance))
-      this.#options.onResult()
+      if (!isStopped) this.#observe(instance.id, { listing: hasEnded ? 'vanished' : 'deleted' })
     })
     return () => {
       isStopped = true
     }
   }
 
-  #probeUnregistered({ instance }: KnownInstance): Stop {
-    const { id } = instance
-    const stop = this.#probe(instance, (result) => {
-      if (result === 'ended' || (result === 'unreachable' && !this.#options.mayLackRoute))
-        return this.#observe(id, result)
-      this.#answering[result === 'answering' ? 'add' : 'delete'](instance)
-      this.#reassess(id)
-      // Only a caller that would see the errors of a proxy may keep an instance for its open port.
-      const isAlive = result === 'answering' && !this.evidence.seemsDead(instance)
-      if (isAlive && this.#known.protection.seesResponses)
-        this.#known.extend(id, this.#shared.client.clock.now())
+  #probe({ instance }: KnownInstance): Stop {
+    return this.#shared.probe(instance, (result) => {
+      const hasFailed = result === 'refused' || result === 'unreachable'
+      this.#observe(instance.id, { presence: hasFailed ? 'failed' : result })
     })
-    return () => {
-      stop()
-      this.evidence.distrust(instance)
-      if (this.#answering.delete(instance)) queueMicrotask(() => this.#reassess(id))
-    }
   }
 
   #probeStored({ instance }: KnownInstance): Stop {
-    return this.#probe(instance, (result) => {
-      if (result === 'ended') this.reportRefusal(instance)
-    })
-  }
-
-  #probe(instance: Instance, report: (result: ProbeResult) => void): Stop {
     return this.#shared.probe(instance, (result) => {
-      if (result === 'foreign') this.#foreign.add(instance)
-      report(result)
+      if (result === 'refused') this.#observe(instance.id, { presence: 'failed' })
+      if (result === 'foreign') this.#observe(instance.id, { presence: result })
     })
   }
 
@@ -216,8 +154,8 @@ export class InstanceChecks {
     const { client } = this.#shared
     const controller = new AbortController()
     const renewal = waitForRenewal(client, lease, controller.signal).then(async () => {
-      if (presence === 'ended') await waitForRenewal(client, lease, controller.signal)
-      if (!controller.signal.aborted) this.#observe(instance.id, 'unknown')
+      if (presence === 'failed') await waitForRenewal(client, lease, controller.signal)
+      if (!controller.signal.aborted) this.#observe(instance.id, { presence: 'unknown' })
     })
     if (presence === 'taken') {
       const wait: Promise<unknown> = waitAtMost(client, renewal, RETURN_MS).then(() =>
@@ -228,23 +166,16 @@ export class InstanceChecks {
     return () => controller.abort()
   }
 
-  /** Returns the presence of an instance that is not registered. */
-  #assess(instance: Instance): Presence {
-    if (this.evidence.hasFailed(instance)) return 'failing'
-    const isAssumed = this.#known.protection.isThresholdChosen && !this.#canProbe(instance)
-    return isAssumed || this.#answering.has(instance) ? 'answering' : 'unknown'
-  }
-
-  #reassess(id: string): void {
-    const known = this.#known.find(id)
-    if (known === undefined || known.listing === 'registered') return
-    const presence = this.#assess(known.instance)
-    if (presence !== known.presence) this.#observe(id, presence)
-  }
-
-  #observe(id: string, presence: Presence): void {
+  #observe(...facts: Parameters<KnownInstances['observe']>): void {
     if (this.#isClosed) return
-    this.#known.observe(id, presence)
+    this.#known.observe(...facts)
     this.#options.onResult()
   }
+}
+
+/** A standby gets no requests, an ingress answers for any instance, and only a lease can show a return. */
+function isWorthProbing(known: KnownInstance): boolean {
+  const { instance, lease } = known
+  const getsRequests = instance.status === 'up' && instance.weight > 0
+  return getsRequests && lease !== 0n && speaksHttp(known) && !mayBeVirtualHost(instance)
 }

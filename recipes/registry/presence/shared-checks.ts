@@ -1,13 +1,13 @@
 /** What the views of one registry share to check their instances. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { ClientClock } from '../../../client/internal.js'
+import { ClientClock, getRunningClock } from '../../../client/internal.js'
 import { dialTcp } from '../host/dial-tcp.js'
 import type { Instance } from '../instance.js'
 import { AddressClaims } from './address-claims.js'
-import { type Dial, Probe, type ProbeResult } from './probe.js'
+import { type Dial, keepProbing, type ProbeResult } from './probe.js'
 
-/** Upper bound on the instances that are probed at a time. Each needs up to two sockets. */
+/** Upper bound on the instances that are probed at a time. */
 const PROBES_MAX = 1_000
 /** Upper bound on the leases that are read at a time. */
 const READS_MAX = 16
@@ -18,7 +18,7 @@ export class SharedChecks {
   readonly claims: AddressClaims
   /** Undefined with a virtual clock, where connections would make tests depend on real time. */
   dial: Dial | undefined
-  readonly #probes = new Set<Probe>()
+  readonly #probes = new Set<() => void>()
   readonly #reads = new Map<bigint, Promise<boolean>>()
   /** The latest reads, oldest first. A new one starts when the oldest has ended. */
   readonly #latestReads: Promise<unknown>[] = Array(READS_MAX).fill(Promise.resolve())
@@ -34,14 +34,12 @@ export class SharedChecks {
   /** Probes an instance, unless there are too many probes. Returns a function that must be called to stop. */
   probe(instance: Instance, report: (result: ProbeResult) => void): () => void {
     if (this.dial === undefined || this.#probes.size >= PROBES_MAX) return () => {}
-    const probe: Probe = new Probe(this.dial, instance, this.client.clock, (result) =>
-      this.client.closed ? probe.stop() : report(result),
+    const clock = getRunningClock(this.client.clock)
+    const stop: () => void = keepProbing(this.dial, instance, clock, (result) =>
+      this.client.closed ? stop() : report(result),
     )
-    this.#probes.add(probe)
-    return () => {
-      this.#probes.delete(probe)
-      probe.stop()
-    }
+    this.#probes.add(stop)
+    return () => this.#probes.delete(stop) && stop()
   }
 
   /** Finds out whether the lease of a deleted key has ended. One that cannot be read counts as ended. */

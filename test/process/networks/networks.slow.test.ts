@@ -167,18 +167,6 @@ testWithTools(
 
     expect(caller.output()).not.toMatch(/^failed users/m)
 
-    // Three of five instances crash, and nginx keeps their ports open.
-    for (const id of cutOff) await find(id).process.end('KILL')
-    await until('the keys to go', async () => (await isRegistered(cutOff)) === false)
-    const failedFrom = caller.output().length
-    await untilCalls(WINDOW)
-    const failed =
-      caller
-        .output()
-        .slice(failedFrom)
-        .match(/^failed users .*/gm) ?? []
-    expect(failed).toEqual([...new Set(failed)])
-
     const received = instances.flatMap(({ service, process }) =>
       (process.output().match(/^got .*/gm) ?? []).map((line) => `${service} ${line}`),
     )

@@ -32,7 +32,7 @@ async function call(services: readonly string[]): Promise<void> {
     const lock = await new Coordinator({ service: 'holder', ttlSeconds: 15 }).lock(`${i}`)
     lock.signal.addEventListener('abort', () => console.log('lost a lock'))
   }
-  const app = new Coordinator({ service: 'web' })
+  const app = new Coordinator({ service: 'web', discovery: { protectThreshold: 0.5 } })
   for (let i = 0; ; i++) {
     for (const service of services)
       app

@@ -1,46 +1,61 @@
-/** Canaries that send requests to the wrong instances. */
+/** Canaries that send requests or probes to the wrong instances. */
 
 import type { Canary } from './canary.js'
 
-const SEARCH = { workload: 'discovery', seedsMax: 400 } as const
+function createCanary(
+  name: string,
+  description: string,
+  [file, find, replace]: readonly [string, string, string],
+): Canary {
+  const patches = [{ file: `recipes/registry/${file}.js`, find, replace }]
+  return { name, description, patches, workload: 'discovery', seedsMax: 400 }
+}
 
-/** In this order, they break D2, D5 and D7 of `discovery-rules.ts`. */
+/** In this order, they break D1, D2, D3 twice, D4 twice, D5, D6 and D7 of `discovery-rules.ts`. */
 export const DISCOVERY_CANARIES: readonly Canary[] = [
-  {
-    name: 'few-instances-get-all',
-    description: 'Instances that have lost the store get requests only if no other is left.',
-    patches: [
-      {
-        file: 'recipes/registry/protection.js',
-        find: 'seesResponses ? 0.5 : 0',
-        replace: '0',
-      },
-    ],
-    ...SEARCH,
-  },
-  {
-    name: 'ended-instance-stays',
-    description:
-      'A caller keeps a vanished instance although its address has refused a connection.',
-    patches: [
-      {
-        file: 'recipes/registry/instance-rule.js',
-        find: "registered: 'last-resort', vanished: 'never'",
-        replace: "registered: 'last-resort', vanished: 'last-resort'",
-      },
-    ],
-    ...SEARCH,
-  },
-  {
-    name: 'up-before-first-pass',
-    description: 'An instance is up while its health check has not passed yet.',
-    patches: [
-      {
-        file: 'recipes/registry/registration.js',
-        find: "? 'down' : 'starting'",
-        replace: "? 'down' : 'up'",
-      },
-    ],
-    ...SEARCH,
-  },
+  createCanary('failed-calls-unlist', 'Failed calls take an instance off the list.', [
+    'balancer',
+    'all.filter(({ isPreferred }) => isPreferred)',
+    'all.filter(({ isPreferred, isAvoided }) => isPreferred && !isAvoided)',
+  ]),
+  createCanary('outage-empties-list', 'A caller forgets its instances when it loses the store.', [
+    'service-view',
+    'this.#failureReporter.reportDisconnect(error);',
+    'for (const id of this.knownInstances.storedIds) this.balancer.remove(id);',
+  ]),
+  createCanary('few-instances-get-all', 'A threshold has no effect.', [
+    'known-instances',
+    'Number(this.#protection.threshold)',
+    '0',
+  ]),
+  createCanary('failed-probe-is-final', 'An instance that has failed a probe gets no other.', [
+    'presence/instance-checks',
+    "(speaksHttp(known) || presence === 'unknown')",
+    "(speaksHttp(known) ? presence !== 'failed' : presence === 'unknown')",
+  ]),
+  createCanary('threshold-by-default', 'Vanished instances keep their shares unasked.', [
+    'protection',
+    'threshold = 0,',
+    'threshold = 0.5,',
+  ]),
+  createCanary('ended-instance-stays', 'A vanished instance stays although its probe has failed.', [
+    'presence/instance-checks',
+    "hasFailed ? 'failed' : result",
+    "hasFailed ? 'listening' : result",
+  ]),
+  createCanary('needless-probes', 'A caller probes instances that would get no requests.', [
+    'presence/instance-checks',
+    'isNeeded && (speaksHttp',
+    '(speaksHttp',
+  ]),
+  createCanary('database-is-probed', 'An instance of another protocol is probed again and again.', [
+    'presence/instance-checks',
+    "(speaksHttp(known) || presence === 'unknown')",
+    'true',
+  ]),
+  createCanary('up-before-first-pass', 'An instance is up before its health check has passed.', [
+    'registration',
+    "? 'down' : 'starting'",
+    "? 'down' : 'up'",
+  ]),
 ]

@@ -7,14 +7,24 @@ import type { DiscoveryPlan } from '../plans/plan.js'
 import type { ServiceEnvironment } from '../runs/services.js'
 import { type Facts, findBrokenRule } from './discovery-rules.js'
 import { GATEWAY_SERVICE } from './operator.js'
-import { KEEP_ALIVE_MS, type Listener, type ServiceNetwork } from './service-network.js'
+import type { Listener, ServiceNetwork } from './service-network.js'
 
-/** Time without a change after which a view must be right: two probes, or one renewal. */
+/** Time without a change after which a view must be right: the pause between probes, and one probe. */
 const STABLE_MS = 5_000
 /** The same after the link to the store has been restored. */
 const RECONNECT_MS = 10_000
-/** A caller forgets a vanished instance that it has not needed for a minute. */
-const UNNEEDED_MS = 55_000
+/** How long a vanished instance with another protocol stays. */
+const SHORT_MS = 60_000
+/** Upper bound on the time between a change in the store and a caller's or the checker's notice of it. */
+const DELAY_MS = 1_000
+
+/** What has happened to an instance since it last came up. */
+interface History {
+  readonly firstUpMs: number
+  lastUpMs: number
+  /** Whether each probe has connected. */
+  readonly probes: boolean[]
+}
 
 /** What the store has, by instance. */
 export type Listings = ReadonlyMap<Listener, Facts['listing']>
@@ -25,38 +35,41 @@ export class Caller {
   /** Number of faults that cut it off from the store. */
   storeCuts = 0
   readonly #network: ServiceNetwork
-  readonly #seesResponses: boolean
+  readonly #threshold: number
   readonly #views: readonly Service[]
-  readonly #responded = new Set<string>()
-  readonly #refused = new Set<string>()
-  readonly #lost = new Set<Listener>()
-  /** When the caller could last pick each instance that it has had no reason to drop. */
-  readonly #followed = new Map<Listener, number>()
-  /** The instances whose last call has failed. */
-  readonly #failed = new Set<string>()
-  readonly #proxyErrors = new Map<string, number>()
+  readonly #histories = new Map<string, History>()
+  /** The listings at the last check. */
+  #before: Listings = new Map()
+  /** The instances that it has started to probe since the last check. */
+  readonly #probed = new Set<string>()
+  /** The registered instances that it could pick before an outage. */
+  readonly #lastList = new Set<string>()
   readonly #returned = new Set<string>()
   /** The views that broke a rule at the last check. */
   readonly #suspected = new Set<Service>()
-  readonly #linkCutMs = new Map<string, number>()
+  #connectedMs = 0
   #storeCutMs = Number.NEGATIVE_INFINITY
   /** For each service, its last facts and since when they hold. */
   readonly #stable = new Map<string, { readonly text: string; readonly sinceMs: number }>()
 
-  /** @param seesResponses false for a program that takes the errors of a proxy for responses. */
+  /** @param threshold 0 leaves the option out. */
   constructor(
     name: string,
-    seesResponses: boolean,
+    threshold: number,
     { createProcess, endpoints, plan }: ServiceEnvironment<DiscoveryPlan>,
     network: ServiceNetwork,
   ) {
     this.process = createProcess(name)
     this.#network = network
-    this.#seesResponses = seesResponses
+    this.#threshold = threshold
     const registry = new Registry(this.process.connect(endpoints), 'conclave/services')
-    registry.checks.dial = network.createDial(name, this.process.clock)
+    registry.checks.dial = network.createDial(name, this.process.clock, (id, isMade) => {
+      if (isMade === undefined) this.#probed.add(id)
+      else this.#histories.get(id)?.probes.push(isMade)
+    })
+    const options = threshold > 0 ? { protectThreshold: threshold } : {}
     const names = [...plan.instances.map((_, i) => `service${i}`), GATEWAY_SERVICE]
-    this.#views = names.map((service) => registry.service(service, {}, seesResponses))
+    this.#views = names.map((service) => registry.service(service, options))
     this.#views.at(-1)!.on('change', ({ id, status }) => {
       if (status === 'up') this.#returned.add(id)
     })
@@ -66,11 +79,22 @@ export class Caller {
   /** Call it often. Returns a broken rule, and counts the cases that the rules were given. */
   check(listings: Listings, nowMs: number, count: (name: string) => void): string | undefined {
     if (this.storeCuts > 0) this.#storeCutMs = nowMs
+    else this.#connectedMs = nowMs
+    this.#recordListings(listings, nowMs)
+    const overProbed = new Set(
+      [...listings.keys()]
+        .filter(
+          ({ id, protocol }) => protocol !== 'http' && (this.#readProbes(id) ?? []).length > 1,
+        )
+        .map(({ id }) => id),
+    )
+    const isOutage = nowMs - this.#connectedMs > DELAY_MS
+    if (isOutage) count('checks in an outage')
     for (const view of this.#views) {
       const pickable = new Set(view.pickable().map(({ id }) => id))
       const all = [...listings.keys()]
         .filter(({ service }) => service === view.name)
-        .map((listener) => this.#collectFacts(listener, listings, pickable, nowMs))
+        .map((listener) => this.#collectFacts(listener, listings, nowMs))
       const text = JSON.stringify(all)
       if (this.#stable.get(view.name)?.text !== text)
         this.#stable.set(view.name, { text, sinceMs: nowMs })
@@ -78,49 +102,59 @@ export class Caller {
         nowMs - this.#stable.get(view.name)!.sinceMs > STABLE_MS &&
         nowMs - this.#storeCutMs > RECONNECT_MS
       if (isStable) count(view.protecting ? 'checks of a protecting view' : 'checks of a view')
-      else for (const { listener } of all) this.#proxyErrors.delete(listener.id)
+      for (const { listener, listing } of isOutage ? [] : all)
+        if (listing !== 'up' || !pickable.has(listener.id)) this.#lastList.delete(listener.id)
+        else if (isStable) this.#lastList.add(listener.id)
       const broken = findBrokenRule(all, {
-        ...{ isStable, pickable, seesResponses: this.#seesResponses },
-        ...{ proxyErrors: this.#proxyErrors, returned: this.#returned },
+        ...{ isStable, pickable, threshold: this.#threshold, returned: this.#returned },
+        ...{ overProbed, probed: this.#probed, lastList: isOutage ? this.#lastList : new Set() },
       })
-      // The caller can hear of a deletion a moment before the observer, whose facts then change.
-      const isEarly = broken?.startsWith('D1 ') && !this.#suspected.has(view)
+      // The caller can hear of a change a moment before the observer, whose facts then change.
+      const isEarly = /^D[1345] /.test(broken ?? '') && !this.#suspected.has(view)
       this.#suspected[broken === undefined ? 'delete' : 'add'](view)
       if (broken !== undefined && !isEarly)
         return `${this.process.name} picks from [${[...pickable]}]: ${broken}`
     }
+    this.#probed.clear()
     return undefined
   }
 
-  #collectFacts(
-    listener: Listener,
-    listings: Listings,
-    pickable: Set<string>,
-    nowMs: number,
-  ): Facts {
-    const { id, address } = listener
+  #recordListings(listings: Listings, nowMs: number): void {
+    for (const [listener, listing] of listings) {
+      if (listing !== 'up') continue
+      if (this.#before.get(listener) === 'up') this.#histories.get(listener.id)!.lastUpMs = nowMs
+      else this.#histories.set(listener.id, { firstUpMs: nowMs, lastUpMs: nowMs, probes: [] })
+    }
+    this.#before = new Map(listings)
+  }
+
+  /** Returns the probes since an instance came up; undefined if the caller may have heard of that late. */
+  #readProbes(id: string): readonly boolean[] | undefined {
+    const history = this.#histories.get(id)
+    return history && history.firstUpMs - this.#storeCutMs > RECONNECT_MS
+      ? history.probes
+      : undefined
+  }
+
+  #collectFacts(listener: Listener, listings: Listings, nowMs: number): Facts {
+    const { id, address, protocol, state } = listener
     const listing = listings.get(listener)!
-    const host = this.#network.hosts.get(address)
-    const isCut = this.#network.isCut(this.process.name, address)
-    if (isCut) this.#linkCutMs.set(address, nowMs)
-    // A probe that is open when the host dies ends like one over a link that is cut.
-    if (host === 'lost' && !this.#lost.has(listener)) {
-      this.#lost.add(listener)
-      if (listing === 'vanished') this.#linkCutMs.set(address, nowMs)
+    const rivals = [...listings].filter(([one]) => one !== listener && one.address === address)
+    const mayBeTaken = state === 'ended' && rivals.length > 0
+    const probes = this.#readProbes(id)
+    const facts = (counts: Facts['counts']) => ({ listener, listing, counts })
+    // A probe in an outage may have found that it has ended.
+    if (listing === 'up')
+      return facts(mayBeTaken || (state === 'ended' && probes === undefined) ? 'maybe' : 'yes')
+    if (listing !== 'vanished' || rivals.some(([, other]) => other === 'up')) return facts('no')
+    if (protocol === 'http') {
+      const connects = typeof this.#network.reach(this.process.name, address) === 'object'
+      return facts(!connects ? 'no' : mayBeTaken ? 'maybe' : 'yes')
     }
-    const isDisturbed = isCut || this.storeCuts > 0 || this.#failed.has(id)
-    const isUnneeded = nowMs - this.#followed.get(listener)! > UNNEEDED_MS
-    const mayStart = listing === 'up' && nowMs - this.#storeCutMs > RECONNECT_MS
-    if (isDisturbed || isUnneeded || listener.state !== 'serving') this.#followed.delete(listener)
-    else if (pickable.has(id) && (mayStart || this.#followed.has(listener)))
-      this.#followed.set(listener, nowMs)
-    const next = typeof host === 'object' && host !== listener ? host : undefined
-    return {
-      ...{ listener, listing, isFollowed: this.#followed.has(listener) },
-      isReachable: nowMs - (this.#linkCutMs.get(address) ?? -KEEP_ALIVE_MS) >= KEEP_ALIVE_MS,
-      hasRefused: this.#refused.has(id),
-      successor: next ? (listings.get(next) === 'up' ? 'registered' : 'unregistered') : 'none',
-    }
+    const leftMs = this.#histories.get(id)?.lastUpMs ?? nowMs
+    const hasExpired = nowMs - Math.max(leftMs, this.#storeCutMs + RECONNECT_MS) > SHORT_MS
+    if (hasExpired || probes?.[0] === false) return facts('no')
+    return facts(mayBeTaken || !probes || nowMs - leftMs > SHORT_MS - DELAY_MS ? 'maybe' : 'yes')
   }
 
   async #keepCalling(view: Service, everyMs: number): Promise<void> {
@@ -128,16 +162,10 @@ export class Caller {
       await sleep(this.process.clock, everyMs)
       if (view.pickable().length === 0) continue
       const picked = view.pick()
-      const { id, address } = picked.instance
-      const found = this.#network.reach(this.process.name, address)
-      if (found === 'refused' && this.#responded.has(id)) this.#refused.add(id)
+      const found = this.#network.reach(this.process.name, picked.instance.address)
       const isAnswered = typeof found === 'object' && found.state === 'serving'
-      if (isAnswered) this.#responded.add(id)
-      this.#failed[isAnswered ? 'delete' : 'add'](id)
-      const isProxyError = typeof found === 'object' && found.state === 'ended'
-      if (isProxyError) this.#proxyErrors.set(id, (this.#proxyErrors.get(id) ?? 0) + 1)
-      const code = found === 'refused' ? 'ECONNREFUSED' : isProxyError ? 502 : 'ETIMEDOUT'
-      picked.done(isAnswered || (isProxyError && !this.#seesResponses) ? undefined : { code })
+      const code = found === 'refused' ? 'ECONNREFUSED' : 'ETIMEDOUT'
+      picked.done(isAnswered ? undefined : { code })
     }
   }
 }

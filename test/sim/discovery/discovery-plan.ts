@@ -11,7 +11,8 @@ export function drawDiscoveryPlan(seed: number): Plan {
     ...drawCalmPlan(seed, 1, random.between(60_000, 90_000)),
     discovery: {
       instances: [random.pick([1, 2, 4, 6]), random.pick([1, 3])],
-      callers: random.pick([1, 2]),
+      thresholds: random.pick([[0], [0.5], [0, 0.5], [0.25, 1]]),
+      otherProtocolShare: random.pick([0, 0, 0.5]),
       callEveryMs: random.pick([200, 200, 5_000]),
       exitShare: random.pick([0, 0.5, 1]),
       proxyShare: random.pick([0, 0.5, 1]),

@@ -1,19 +1,20 @@
 /**
  * Checks whom a caller would send requests to, against what really happens at each address. It knows the
- * table in the manual, and nothing of the code. A rule applies once the facts have been stable for a while.
+ * rules in the manual, and nothing of the code. Most apply once the facts have been stable for a while.
  *
- * | rule | the instance | must get |
- * | --- | --- | --- |
- * | D1 | is registered, `up` and alive | requests |
- * | D2 | has vanished and serves, at most half are left, and the caller sees responses | requests |
- * | D3 | has vanished, and more than half are left, or any if the caller sees no responses | none |
- * | D4 | has vanished and is blocked, has no proxy, and another one is registered and alive | none |
- * | D5 | has vanished and ended, and has no proxy, unless an unregistered program took its address unnoticed | none |
- * | D6 | has refused the caller after it had responded, and another one is registered and alive | none |
- * | D7 | has never been ready | none, at any time |
- * | D8 | was deleted by a script, and another one is registered and alive | none |
- * | D9 | has vanished and ended behind a proxy, and another one is registered and alive | at most one |
- * | D10 | shares a gateway, and has been back after its neighbour's start | requests, at any time |
+ * | rule | what must hold |
+ * | --- | --- |
+ * | D1 | Calls go to the instances that are registered and `up`, and to no other registered one. |
+ * | D2 | During an outage, calls go to the last list. |
+ * | D3 | A vanished instance that connects gets calls while at most the threshold's share is registered. |
+ * | D4 | It gets none otherwise, or if its address is taken, or after a minute with another protocol. |
+ * | D5 | An instance is probed only while it has left the registry and would get calls, or in an outage. |
+ * | D6 | An instance with another protocol is probed only once. |
+ * | D7 | An instance that has never been ready gets no calls, at any time. |
+ * | D8 | A deleted instance gets no calls while another one is registered. |
+ * | D9 | An instance that shares a gateway, and has been back once, gets calls at any time. |
+ *
+ * Callers report every failed call, and no rule allows for that: failures concern only the circuit breaker.
  */
 
 import type { Listener } from './service-network.js'
@@ -22,62 +23,57 @@ import type { Listener } from './service-network.js'
 export interface Facts {
   readonly listener: Listener
   readonly listing: 'up' | 'not-up' | 'vanished' | 'deleted'
-  /** Whether the caller could pick it before it vanished, and has had no reason to drop it since. */
-  readonly isFollowed: boolean
-  /** Whether the caller's link to it has been working lately. */
-  readonly isReachable: boolean
-  readonly hasRefused: boolean
-  /** What else listens at its address. */
-  readonly successor: 'none' | 'registered' | 'unregistered'
+  /** Whether it counts, if it is `up` or has vanished. `maybe` if that depends on what the caller has seen. */
+  readonly counts: 'yes' | 'maybe' | 'no'
 }
 
 /** What a caller has met, beyond the facts that must be stable. */
 export interface CallerState {
-  readonly seesResponses: boolean
+  readonly threshold: number
   readonly isStable: boolean
   readonly pickable: ReadonlySet<string>
-  /** The number of errors from each instance's proxy since the facts are stable. */
-  readonly proxyErrors: ReadonlyMap<string, number>
+  /** During an outage, the live instances that were registered before it. */
+  readonly lastList: ReadonlySet<string>
+  /** The instances that it has just probed. */
+  readonly probed: ReadonlySet<string>
+  /** The instances with another protocol that it has probed twice. */
+  readonly overProbed: ReadonlySet<string>
   /** The instances that have returned after another service had registered their address. */
   readonly returned: ReadonlySet<string>
 }
 
 /** Returns the first rule that the pickable instances of a service break. */
-export function findBrokenRule(
-  all: readonly Facts[],
-  { seesResponses, isStable, pickable, proxyErrors, returned }: CallerState,
-): string | undefined {
-  const count = (matches: (facts: Facts) => boolean) => all.filter(matches).length
-  const isAlive = ({ listener }: Facts) => listener.state !== 'ended'
-  const isKept = (one: Facts) =>
-    one.listing === 'vanished' && one.listener.state === 'serving' && one.isFollowed
-  const registered = count(({ listing }) => listing === 'up')
-  const sure = count((one) => one.listing === 'up' && isAlive(one) && one.isReachable)
-  const mayAnswer = count(
-    (one) =>
-      one.listing === 'vanished' &&
-      (isAlive(one) || one.successor !== 'none' || one.listener.front !== 'none'),
-  )
+export function findBrokenRule(all: readonly Facts[], state: CallerState): string | undefined {
+  const { threshold, isStable, pickable } = state
+  const count = (listing: Facts['listing'], ...counts: Facts['counts'][]) =>
+    all.filter((one) => one.listing === listing && counts.includes(one.counts)).length
+  const isWithin = (registered: number, vanished: number) =>
+    registered <= threshold * (registered + vanished)
+  const registeredMin = count('up', 'yes')
+  const mustUse = isWithin(count('up', 'yes', 'maybe'), count('vanished', 'yes'))
+  const mayUse = isWithin(registeredMin, count('vanished', 'yes', 'maybe'))
+  const mayProbe = {
+    up: false,
+    'not-up': false,
+    vanished: isWithin(registeredMin, count('vanished', 'yes', 'maybe', 'no')),
+    deleted: registeredMin === 0,
+  }
   for (const one of all) {
-    const { listener, listing, isReachable, hasRefused, successor } = one
-    const isVanished = listing === 'vanished'
-    const isDirect = listener.front === 'none'
-    const isNoticed = successor !== 'unregistered' || hasRefused
-    const rules = pickable.has(listener.id)
-      ? {
-          D3: isStable && isVanished && sure > (seesResponses ? mayAnswer : 0),
-          D4: isStable && isVanished && isDirect && listener.state === 'blocked' && sure > 0,
-          D5: isStable && isVanished && isDirect && !isAlive(one) && isReachable && isNoticed,
-          D6: isStable && hasRefused && sure > 0,
-          D7: !listener.isReady,
-          D8: isStable && listing === 'deleted' && sure > 0,
-          D9: isStable && isVanished && proxyErrors.get(listener.id)! > 1 && sure > 0,
-        }
-      : {
-          D1: isStable && listing === 'up' && isAlive(one) && isReachable,
-          D2: isStable && seesResponses && isKept(one) && registered <= count(isKept),
-          D10: returned.has(listener.id),
-        }
+    const { listener, listing, counts } = one
+    const { id } = listener
+    const isPicked = pickable.has(id)
+    const isVanished = isStable && listing === 'vanished'
+    const rules = {
+      D1: isStable && (isPicked ? listing === 'not-up' : listing === 'up' && counts === 'yes'),
+      D2: !isPicked && state.lastList.has(id) && listener.state !== 'ended',
+      D3: !isPicked && isVanished && counts === 'yes' && mustUse,
+      D4: isPicked && isVanished && (counts === 'no' || !mayUse),
+      D5: isStable && state.probed.has(id) && !mayProbe[listing],
+      D6: state.overProbed.has(id),
+      D7: isPicked && !listener.isReady,
+      D8: isPicked && isStable && listing === 'deleted' && registeredMin > 0,
+      D9: !isPicked && state.returned.has(id),
+    }
     const [rule] = Object.entries(rules).find(([, isBroken]) => isBroken) ?? []
     if (rule !== undefined) return `${rule} for ${JSON.stringify(one)}`
   }

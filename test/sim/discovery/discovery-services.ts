@@ -64,9 +64,8 @@ export class DiscoveryServices implements Services {
       .on('change', ({ keyString, after }) => this.#record(keyString, after?.text()))
     for (const [i, count] of plan.instances.entries())
       for (let k = 0; k < count; k++) this.#start(`service${i}`)
-    this.#callers = Array.from(
-      { length: plan.callers },
-      (_, i) => new Caller(`caller${i}`, i === 0, environment, this.#network),
+    this.#callers = plan.thresholds.map(
+      (threshold, i) => new Caller(`caller${i}`, threshold, environment, this.#network),
     )
     void this.#keepChecking()
   }
@@ -130,7 +129,16 @@ export class DiscoveryServices implements Services {
     const { createProcess, endpoints, plan } = this.#environment
     const id = `i${this.#all.size}`
     const front = this.#random.chance(plan.proxyShare) ? 'proxy' : 'none'
-    const listener: Listener = { service, id, address, front, state: 'serving', isReady: false }
+    const protocol = this.#random.chance(plan.otherProtocolShare) ? 'redis' : 'http'
+    const listener: Listener = {
+      service,
+      id,
+      address,
+      front,
+      protocol,
+      state: 'serving',
+      isReady: false,
+    }
     const process = createProcess(id)
     const releaseOn = this.#random.chance(plan.exitShare) ? 'exit' : 'expiry'
     const client = process.connect(endpoints)
@@ -142,7 +150,7 @@ export class DiscoveryServices implements Services {
     })
     process.clock.after(this.#random.pick([500, 500, 4_000]), () => {
       // Fails if the instance closes first.
-      app.register({ address, port: 80, health: () => listener.isReady }).catch(() => {})
+      app.register({ address, port: 80, protocol, health: () => listener.isReady }).catch(() => {})
     })
   }
 

@@ -15,7 +15,7 @@ export class Operator {
   readonly #add: (listener: Listener) => void
   readonly #behindGateway: Listener = {
     ...{ service: GATEWAY_SERVICE, id: 'g', address: GATEWAY.address },
-    ...{ front: 'gateway', state: 'serving', isReady: true },
+    ...{ front: 'gateway', protocol: 'http', state: 'serving', isReady: true },
   }
   #count = 0
   #scriptedKey: string | undefined
@@ -33,7 +33,15 @@ export class Operator {
   async switchInstance(service: string, hasLease: boolean): Promise<void> {
     const [id, address] = [`s${this.#count}`, `10.0.2.${this.#count++}`]
     const [before, key] = [this.#scriptedKey, `${PREFIX}/${service}/${id}`]
-    this.#add({ service, id, address, front: 'none', state: 'serving', isReady: true })
+    this.#add({
+      service,
+      id,
+      address,
+      front: 'none',
+      protocol: 'http',
+      state: 'serving',
+      isReady: true,
+    })
     const options = hasLease ? { lease: await this.#client.lease.grant(3_600) } : {}
     await this.#client.kv.put(key, JSON.stringify({ Addr: `${address}:80`, status: 'up' }), options)
     this.#scriptedKey = key

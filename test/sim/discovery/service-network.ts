@@ -10,6 +10,7 @@ export interface Listener {
   readonly address: string
   /** A proxy keeps the port open whatever the state. A gateway is a proxy that several services share. */
   readonly front: 'none' | 'proxy' | 'gateway'
+  readonly protocol: 'http' | 'redis'
   state: 'serving' | 'blocked' | 'ended'
   isReady: boolean
   /** Whether another service has ever registered its gateway. */
@@ -21,8 +22,8 @@ export type Destination = Listener | 'refused' | 'lost'
 
 /** How often a connection looks at its peer, in milliseconds. */
 const STEP_MS = 100
-/** Time after which TCP keepalives give up, in milliseconds. */
-export const KEEP_ALIVE_MS = 11_000
+/** A connection that is given up after this time has failed, in milliseconds. */
+const TIMEOUT_MS = 2_490
 
 /** The network between callers and instances. The links to the store are separate. */
 export class ServiceNetwork {
@@ -43,39 +44,31 @@ export class ServiceNetwork {
     return this.isCut(caller, address) ? 'lost' : (this.hosts.get(address) ?? 'lost')
   }
 
-  /** Returns a caller's way to open connections, which behave like those of TCP. */
-  createDial(caller: string, clock: Clock): Dial {
-    return ({ address }, events) => {
-      let peer: Listener | undefined
-      let [isHungUp, isOver, heardMs] = [false, false, clock.now()]
-      const end: typeof events.onEnd = (cause) => {
-        isOver = true
-        events.onEnd(cause)
-      }
+  /**
+   * Returns a caller's way to open connections, which behave like those of TCP.
+   *
+   * @param record gets undefined when a connection starts, and later whether it was made.
+   */
+  createDial(caller: string, clock: Clock, record: (id: string, isMade?: boolean) => void): Dial {
+    return ({ id, address }, onDial, onResult) => {
+      const startMs = clock.now()
+      let isOver = false
       const step = () => {
         if (isOver) return
         const found = this.reach(caller, address)
-        if (found === 'lost') {
-          if (peer && clock.now() - heardMs > KEEP_ALIVE_MS) end('unreachable')
-        } else if (found === 'refused' || found !== (peer ?? found)) end('reset')
-        else if (peer === undefined) {
-          peer = found
-          events.onConnect(address)
-        } else if (isHungUp && (peer.state === 'serving' || peer.front !== 'none')) end('closed')
-        if (found !== 'lost') heardMs = clock.now()
-        clock.after(STEP_MS, step)
+        if (found === 'lost') return void clock.after(STEP_MS, step)
+        isOver = true
+        record(id, found !== 'refused')
+        onResult(found === 'refused' ? found : 'listening')
       }
+      record(id)
       clock.after(0, () => {
-        if (!isOver) events.onDial()
+        if (!isOver) onDial()
         step()
       })
-      return {
-        hangUp: () => {
-          isHungUp = true
-        },
-        destroy: () => {
-          isOver = true
-        },
+      return () => {
+        if (!isOver && clock.now() - startMs >= TIMEOUT_MS) record(id, false)
+        isOver = true
       }
     }
   }

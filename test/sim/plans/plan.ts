@@ -149,7 +149,10 @@ export interface Plan {
 export interface DiscoveryPlan {
   /** Number of instances of each service. */
   readonly instances: readonly number[]
-  readonly callers: number
+  /** The `protectThreshold` of each caller. With 0, it sets none. */
+  readonly thresholds: readonly number[]
+  /** Share of the instances that speak neither HTTP nor gRPC. */
+  readonly otherProtocolShare: number
   readonly callEveryMs: number
   /** Share of the instances that have `releaseOn: 'exit'`. */
   readonly exitShare: number
