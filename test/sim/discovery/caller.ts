@@ -38,6 +38,8 @@ export class Caller {
   readonly #threshold: number
   readonly #views: readonly Service[]
   readonly #histories = new Map<string, History>()
+  /** The instances that were `up` while it was connected. A compaction may have hidden the others. */
+  readonly #told = new Set<Listener>()
   /** The listings at the last check. */
   #before: Listings = new Map()
   /** The instances that it has started to probe since the last check. */
@@ -122,6 +124,7 @@ export class Caller {
   #recordListings(listings: Listings, nowMs: number): void {
     for (const [listener, listing] of listings) {
       if (listing !== 'up') continue
+      if (nowMs - this.#storeCutMs > RECONNECT_MS) this.#told.add(listener)
       if (this.#before.get(listener) === 'up') this.#histories.get(listener.id)!.lastUpMs = nowMs
       else this.#histories.set(listener.id, { firstUpMs: nowMs, lastUpMs: nowMs, probes: [] })
     }
@@ -147,9 +150,10 @@ export class Caller {
     if (listing === 'up')
       return facts(mayBeTaken || (state === 'ended' && probes === undefined) ? 'maybe' : 'yes')
     if (listing !== 'vanished' || rivals.some(([, other]) => other === 'up')) return facts('no')
+    const isUncertain = mayBeTaken || !this.#told.has(listener)
     if (protocol === 'http') {
       const connects = typeof this.#network.reach(this.process.name, address) === 'object'
-      return facts(!connects ? 'no' : mayBeTaken ? 'maybe' : 'yes')
+      return facts(!connects ? 'no' : isUncertain ? 'maybe' : 'yes')
     }
     const leftMs = this.#histories.get(id)?.lastUpMs ?? nowMs
     const hasExpired = nowMs - Math.max(leftMs, this.#storeCutMs + RECONNECT_MS) > SHORT_MS
