@@ -26,8 +26,8 @@ interface History {
   readonly probes: boolean[]
 }
 
-/** What the store has, by instance. */
-export type Listings = ReadonlyMap<Listener, Facts['listing']>
+/** What the store has, by instance. `left`: the key was deleted while it was not `up`. */
+export type Listings = ReadonlyMap<Listener, Facts['listing'] | 'left'>
 
 /** One caller. */
 export class Caller {
@@ -40,6 +40,8 @@ export class Caller {
   readonly #histories = new Map<string, History>()
   /** The instances that were `up` while it was connected. A compaction may have hidden the others. */
   readonly #told = new Set<Listener>()
+  /** The instances that left during its outage. After a compaction, it sees only that their leases have ended. */
+  readonly #leftUnseen = new Set<Listener>()
   /** The listings at the last check. */
   #before: Listings = new Map()
   /** The instances that it has started to probe since the last check. */
@@ -123,8 +125,11 @@ export class Caller {
 
   #recordListings(listings: Listings, nowMs: number): void {
     for (const [listener, listing] of listings) {
+      const isConnected = nowMs - this.#storeCutMs > RECONNECT_MS
+      if (listing !== this.#before.get(listener))
+        this.#leftUnseen[listing === 'left' && !isConnected ? 'add' : 'delete'](listener)
       if (listing !== 'up') continue
-      if (nowMs - this.#storeCutMs > RECONNECT_MS) this.#told.add(listener)
+      if (isConnected) this.#told.add(listener)
       if (this.#before.get(listener) === 'up') this.#histories.get(listener.id)!.lastUpMs = nowMs
       else this.#histories.set(listener.id, { firstUpMs: nowMs, lastUpMs: nowMs, probes: [] })
     }
@@ -141,16 +146,17 @@ export class Caller {
 
   #collectFacts(listener: Listener, listings: Listings, nowMs: number): Facts {
     const { id, address, protocol, state } = listener
-    const listing = listings.get(listener)!
+    const [stored, isUnseen] = [listings.get(listener)!, this.#leftUnseen.has(listener)]
+    const listing = stored !== 'left' ? stored : isUnseen ? 'vanished' : 'not-up'
     const rivals = [...listings].filter(([one]) => one !== listener && one.address === address)
     const mayBeTaken = state === 'ended' && rivals.length > 0
     const probes = this.#readProbes(id)
-    const facts = (counts: Facts['counts']) => ({ listener, listing, counts })
+    const facts = (counts: Facts['counts']): Facts => ({ listener, listing, counts })
     // A probe in an outage may have found that it has ended.
     if (listing === 'up')
       return facts(mayBeTaken || (state === 'ended' && probes === undefined) ? 'maybe' : 'yes')
     if (listing !== 'vanished' || rivals.some(([, other]) => other === 'up')) return facts('no')
-    const isUncertain = mayBeTaken || !this.#told.has(listener)
+    const isUncertain = mayBeTaken || isUnseen || !this.#told.has(listener)
     if (protocol === 'http') {
       const connects = typeof this.#network.reach(this.process.name, address) === 'object'
       return facts(!connects ? 'no' : isUncertain ? 'maybe' : 'yes')

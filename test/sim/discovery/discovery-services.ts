@@ -44,7 +44,7 @@ export class DiscoveryServices implements Services {
   readonly #random: SeededRandom
   readonly #network = new ServiceNetwork()
   readonly #all = new Map<string, Running>()
-  readonly #listings = new Map<Listener, Facts['listing']>()
+  readonly #listings = new Map<Listener, Facts['listing'] | 'left'>()
   readonly #callers: readonly Caller[]
   /** Follows the store, and has no faults. */
   readonly #observer: ClientProcess
@@ -102,6 +102,7 @@ export class DiscoveryServices implements Services {
     if (value !== undefined) this.#listings.set(listener, value.includes('"up"') ? 'up' : 'not-up')
     else if (wasUp)
       this.#listings.set(listener, this.#all.has(listener.id) ? 'vanished' : 'deleted')
+    else this.#listings.set(listener, 'left')
   }
 
   #listen(listener: Listener): void {
