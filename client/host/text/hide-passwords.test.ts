@@ -22,6 +22,12 @@ test.each([
   'jdbc:sqlserver://db;password=«s3cret»; caused by',
   'cut: postgres://«shop:s3/c»…',
   "'https://«key_1»'... 9 more characters",
+  'GET /v1/users?access_token=«x»&page=«2» failed',
+  'api.example/v1?key=«x»',
+  '//«u:s3cret»@host',
+  '{"url":"https:\\/\\/«u:s3cret»@host\\/a?b=«c»"}',
+  'UID=a;PWD={«ab;x=y z»};Database=shop',
+  'user[password]=«pw»&page=1',
   'host=db password=«pw» user=a',
   'PGPASSWORD=«a&b;c» psql',
   'Server=db;Pwd=«a,b»;Database=shop',
@@ -43,6 +49,7 @@ const ORDINARY = [
   'bad row: id=17&has_password=false&state=paid',
   '{"isSecret":true,"hasPassword":"false"}',
   'password_length=8 secrets=3',
+  'SELECT a FROM b WHERE c=? AND d=? // see ann@example.com',
   'password authentication failed. Is it right?',
   "Could not acquire lock 'rotate-secret': the session expired.",
   'https://api/users/bob@example.com',
@@ -91,12 +98,27 @@ test('no secret survives, and the text around it stays', () => {
   const property = fc.property(sentence, withSecret, sentence, (before, text, after) => {
     const hidden = hidePasswords(text)
     expect(hidden).not.toContain('§')
-    expect(hidePasswords(`${before} ${text} ${after}`)).toBe(`${before} ${hidden} ${after}`)
+    const whole = hidePasswords(`${before} ${text} ${after}`)
+    expect(whole).not.toContain('§')
+    // A quoted secret that looks like a URL is a doubtful one, which can take its closing quote.
+    if (!/^["{].*(\/\/|\?.+=)/s.test(text)) expect(whole).toBe(`${before} ${hidden} ${after}`)
   })
   fc.assert(property, RUNS)
 })
 
-const PARTS = [...':/@?&=#;,."\'\\ …a1', '://', 'pwd', 'pwd=', ' --pwd ', 'true', '","', '***']
+const PARTS = [
+  ...':/@?&=#;,."\'\\ …a1',
+  '://',
+  '//',
+  '?a=',
+  '{',
+  'pwd',
+  'pwd=',
+  ' --pwd ',
+  'true',
+  '","',
+  '***',
+]
 
 test('hiding twice equals hiding once', () => {
   const text = fc.oneof(

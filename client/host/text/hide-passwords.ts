@@ -3,17 +3,20 @@
 const HIDDEN = '***'
 /** A text that still changes after this many passes is hidden as a whole. */
 const PASSES_MAX = 5
-/** What follows a scheme, up to white space or the next string of compact JSON. */
-const URL_REST = /:\/\/\S*?(?=\s|","|$)/g
-/** A `://` that a login may follow. A password can have a `/`, so a port may be the start of one. */
-const LOGIN_START = /:\/\/[^/:@]*[:@]/
+/**
+ * A URL from its `//`, or else from a query, up to white space or the next string of compact JSON.
+ * Some JSON escapes each slash.
+ */
+const URL_REST = /(?:\/\\?\/|\?[\w.%[\]-]{1,64}=)\S*?(?=\s|","|$)/g
+/** A `//` that a login may follow. A password can have a `/`, so a port may be the start of one. */
+const LOGIN_START = /(?<=\/\\?\/)[^/:@]*[:@]/
 /** The end of a text that has been cut, by us or by `util.inspect`. */
 const CUT = /(?:…['";]?|['"`]\.\.\.)$/
 /** A URL whose host is complete. */
-const HOST = /^:\/\/[^/:?]*(?::\d+)?[/?]/
+const HOST = /^\/\/[^/:?]*(?::\d+)?[/?]|^\?/
 /** What leads from a name to its value. */
 const SEPARATORS = [
-  /(?:\\?["'])?[ \t]{0,8}=>?[ \t]{0,8}/, // name=value
+  /(?:\\?["'])?\]?[ \t]{0,8}=>?[ \t]{0,8}/, // name=value
   /:[ \t]{1,8}|:(?=["'])/, // name: value
   /\\?":[ \t]{0,8}|':[ \t]{0,8}(?=["'\d])/, // "name": value
   /(?<=(?:^|\s)--[\w-]{1,64}) (?!-)/, // --name value
@@ -23,7 +26,8 @@ const SECRET_NAME = new RegExp(
   'gi',
 )
 const BOOLEAN = /(?:true|false)(?![^\s&;,)\]}'"`\\.]|\.\S)/iy
-const QUOTE = /\\?["'`]/y
+/** ODBC quotes a value with braces. */
+const QUOTE = /\\?["'`]|\{/y
 /** A value without quotes, up to white space or the next `name=`. */
 const BARE_VALUE = /\S*?(?=\s|[&;][\w.-]{1,64}=|$)/y
 /** Punctuation that belongs to the sentence around a value. */
@@ -63,8 +67,8 @@ function hideOnce(text: string): string {
 function* findInUrls(text: string): Generator<Span> {
   for (const { 0: url, index } of text.matchAll(URL_REST)) {
     const [at, login] = [url.lastIndexOf('@'), url.search(LOGIN_START)]
-    if (login >= 0 && at > login) yield [index + login + 3, index + at]
-    else if (CUT.test(url) && !HOST.test(url)) yield [index + 3, index + url.search(CUT)]
+    if (login >= 0 && at > login) yield [index + login, index + at]
+    else if (CUT.test(url) && !HOST.test(url)) yield [index + 2, index + url.search(CUT)]
 
     // A fragment with values is a query for the browser.
     const query = url.search(/\?|#[\w.-]*=/)
@@ -82,7 +86,7 @@ function* findNamedValues(text: string): Generator<Span> {
   for (const { 0: name, index } of text.matchAll(SECRET_NAME)) {
     let start = index + name.length
     if (start < end) continue
-    const quote = readAt(QUOTE, text, start)
+    const quote = readAt(QUOTE, text, start).replace('{', '}')
     start += quote.length
     const boolean = readAt(BOOLEAN, text, start)
     if (boolean !== '' && text.startsWith(quote, start + boolean.length)) continue

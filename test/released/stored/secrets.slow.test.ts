@@ -48,6 +48,18 @@ describeReleased('secrets in stored text', () => {
     120_000,
   )
 
+  test('the reason why the last release could not store a result has none', async () => {
+    const cluster = await startMember('today')
+    const queue = openQueue(await startService(LAST_RELEASE, cluster))
+    await queue.enqueue(1, { id: 'a', keepResult: true })
+    const toJSON = () => {
+      throw new Error(OPEN)
+    }
+    await (await queue.receive()).ack({ result: { toJSON } })
+    const read = await openQueue(await startService('today', cluster)).get('a')
+    expect(read).toMatchObject({ problem: expect.stringContaining(HIDDEN) })
+  }, 120_000)
+
   test('the last release replaces the error of an item that this version has failed', async () => {
     const cluster = await startMember('today')
     const [app, old] = [
