@@ -10,7 +10,7 @@ import {
   type WaitLimitOptions,
 } from '../core/waiting/wait-limit.js'
 import { describeHolder, type HolderReader, isCallerTimeout } from '../core/waiting/wait-timeout.js'
-import { describeOwnHold, OWN_HOLD_ADVICE } from './enclosing-locks.js'
+import { describeOwnHold } from './enclosing-locks.js'
 
 /** The ways to get a lock, permit, leadership or worker id. */
 export interface Acquisition<T> extends Pick<BlockLimit, 'confirm'> {
@@ -23,8 +23,8 @@ export interface Acquisition<T> extends Pick<BlockLimit, 'confirm'> {
    */
   readonly tryAcquire?: ((options: WaitOptions) => Promise<T | undefined>) | undefined
   readonly readHolder?: HolderReader
-  /** Whether a callback around the caller holds the lock, which it may share with the named holder. */
-  readonly isHeldByCaller?: (() => boolean) | undefined
+  /** Whether this process is the named holder of a read-write lock, or shares the lock with it. */
+  readonly isHeldHere?: ((holder: Holder | undefined) => boolean) | undefined
   /** A transient error that the recipe raises itself, and that does not mean `unavailable`. */
   readonly ownCode?: ErrorCode
 }
@@ -70,7 +70,7 @@ async function acquireSoon<T>(how: Acquisition<T>, waitMs: number, wait: WaitOpt
 
 /** @param waitMs undefined if the caller's signal has timed out. */
 function createBusyError(
-  { label, isHeldByCaller }: Acquisition<unknown>,
+  { label, isHeldHere }: Acquisition<unknown>,
   waitMs: number | undefined,
   heldBy?: Holder,
 ): ConclaveError {
@@ -78,11 +78,13 @@ function createBusyError(
     waitMs === undefined
       ? ['before the signal of the call timed out', 'give the signal more time']
       : [`within ${waitMs} ms`, 'raise waitMs']
-  const ownHold = isHeldByCaller?.() ? OWN_HOLD_ADVICE : describeOwnHold(heldBy)
+  const nesting = isHeldHere?.(heldBy)
+    ? 'This process holds the lock. If this call is nested, pass the handle down. If not, try'
+    : 'Try'
   const advice =
     heldBy?.leaseId === 0n
       ? `The key '${heldBy.key}' has no lease, so it blocks until it is deleted.`
-      : (ownHold ?? `Try again later, or ${remedy}.`)
+      : (describeOwnHold(heldBy) ?? `${nesting} again later, or ${remedy}.`)
   const message = `${label} did not become free ${limit}.${describeHolder(heldBy)} ${advice}`
   return new ConclaveError('busy', message, { timeoutReason: 'busy', heldBy })
 }

@@ -16,7 +16,7 @@ export interface EnclosingLock {
 }
 
 /** Advice for a call that waits for a lock which its own callback holds. */
-export const OWN_HOLD_ADVICE =
+const OWN_HOLD_ADVICE =
   'This process holds the lock in the callback that made this call, so it waits for itself. Move the call out of the callback, or do its work there directly.'
 
 /** Returns the locks of the callbacks around the caller, held or not. */

@@ -1,6 +1,6 @@
 /** Acquires the keys that represent locks, permits and leaderships. */
 
-import type { Compare, KeyValue } from '../../client/index.js'
+import type { Compare, Holder, KeyValue } from '../../client/index.js'
 import { LostError } from '../core/errors.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import type { LocalLock } from '../core/session/local-lock.js'
@@ -63,7 +63,7 @@ export class LockAcquirer {
       acquire: (wait) => this.acquire(policy, request, wait, sent),
       tryAcquire: (wait) => this.tryAcquire(policy, [getFreeCondition()], request, wait),
       readHolder: (read) => policy.readHolder(read),
-      isHeldByCaller: () => isReadByCaller(this.#sessionRunner.client, this.#subject.name),
+      isHeldHere: (holder) => this.#isHeldHere(holder),
     })
   }
 
@@ -149,6 +149,13 @@ export class LockAcquirer {
       }
       return undefined
     })
+  }
+
+  #isHeldHere(holder: Holder | undefined): boolean {
+    const { kind, name } = this.#subject
+    if (holder === undefined || (kind !== 'read' && kind !== 'write')) return false
+    const session = this.#sessionRunner.findLiveSession()
+    return holder.leaseId === session?.id || isReadByCaller(this.#sessionRunner.client, name)
   }
 
   #withClientTimeout(options: WaitOptions): WaitOptions {

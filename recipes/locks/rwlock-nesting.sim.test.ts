@@ -60,6 +60,13 @@ describe.each<[string, (instance: ServiceInstance) => RWLock, { waitMs?: number 
     })
   })
 
+  test.each(SIDES)('fails a write while this process has a handle to %s', async (side) => {
+    await sim.settle(create(a)[side].acquire())
+    expect(await sim.failure(take('write'))).toMatchObject(OWN_CALLBACK)
+    const other = await sim.failure(create(b).write.acquire(limit))
+    expect(other.message).not.toMatch(/This process/)
+  })
+
   test('fails a write after a downgrade', async () => {
     const nested = create(a).write.using(async (lock) => {
       await using _reader = await lock.downgrade()
@@ -99,7 +106,7 @@ describe('RWLock', () => {
     const other = new RWLock(a.app.client.namespace('other/'), 'x')
     await sim.settle(other.write.acquire())
     const nested = open(a).read.using(() => other.read.acquire({ waitMs: 1_000 }))
-    expect((await sim.failure(nested)).message).toMatch(/Try again later/)
+    expect((await sim.failure(nested)).message).not.toMatch(/in the callback/)
   })
 })
 

@@ -19,7 +19,7 @@ const KEY_SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGQUIT', 'SIGBREAK']
 
 /**
  * Runs a command like {@link runChild}, in its own process group. The group gets each signal that
- * this process gets, and SIGTERM if `lost` aborts or a signal kills the command. The call then
+ * would end this process, and SIGTERM if `lost` aborts or a signal kills the command. The call then
  * settles only when the group is empty. SIGKILL follows 10 s after `lost` has aborted.
  *
  * With a controlling terminal, and on Windows, the command takes the place of the group.
