@@ -192,7 +192,7 @@ export class KnownInstances {
   /** Returns a value that changes whenever the use of the instances in doubt does. */
   #describeNeed(): string {
     const [isNeeded, isUsed] = [this.#vanished, this.#usable].map(this.#isWithinThreshold, this)
-    return `${this.#sure.size === 0} ${isNeeded} ${isUsed}`
+    return `${this.#sure.size === 0} ${isNeeded} ${isUsed} ${this.#sure.size + this.#usable.size === 0}`
   }
 
   #isWithinThreshold(vanished: ReadonlySet<string>): boolean {
@@ -215,13 +215,15 @@ export class KnownInstances {
     const { instance, listing, presence } = this.find(id) ?? {}
     if (instance?.status !== 'up' || this.#sure.has(id)) return instance
     if (listing === 'registered')
-      return this.isNeeded(id) ? instance : { ...instance, status: 'down' }
+      return this.isNeeded(id) && this.#usable.size === 0
+        ? instance
+        : { ...instance, status: 'down' }
     const isUsed = this.#usable.has(id) ? this.#isWithinThreshold(this.#usable) : this.isNeeded(id)
     return isUsed && presence !== 'failed' ? instance : undefined
   }
 }
 
-/** Whether an instance speaks HTTP or gRPC. Clients of both take an instance without a protocol. */
+/** Whether an instance is known to speak HTTP or gRPC. One without a protocol may be a database. */
 export function speaksHttp({ instance, presence }: KnownInstance): boolean {
-  return presence !== 'foreign' && /^(https?|grpcs?|)$/i.test(instance.protocol)
+  return presence !== 'foreign' && /^(https?|grpcs?)$/i.test(instance.protocol)
 }

@@ -48,6 +48,7 @@ async function loseLeases(...workers: Awaited<ReturnType<typeof register>>[]): P
 
 test.each([
   ['mysql', 'a'],
+  ['', 'a'],
   ['http', 'db'],
 ])("with the protocol '%s', the instance %s gets one probe and a minute", async (protocol, id) => {
   const instance = await register(id, { protocol })
@@ -59,18 +60,15 @@ test.each([
   expect([list(service), dialled]).toEqual(['', [id]])
 })
 
-test.each(['http', 'GRPC', ''])(
-  "with the protocol '%s', it stays for an hour",
-  async (protocol) => {
-    const instance = await register('a', { protocol })
-    const { service } = await open()
-    await loseLeases(instance)
-    await sim.run(3_580_000)
-    expect(list(service)).toBe('a')
-    await sim.run(20_000)
-    expect(list(service)).toBe('')
-  },
-)
+test.each(['http', 'GRPC'])("with the protocol '%s', it stays for an hour", async (protocol) => {
+  const instance = await register('a', { protocol })
+  const { service } = await open()
+  await loseLeases(instance)
+  await sim.run(3_580_000)
+  expect(list(service)).toBe('a')
+  await sim.run(20_000)
+  expect(list(service)).toBe('')
+})
 
 test('an outage causes probes only of HTTP and gRPC instances', async () => {
   for (const protocol of ['mysql', 'http', 'grpc']) await register(protocol, { protocol })
@@ -79,6 +77,18 @@ test('an outage causes probes only of HTTP and gRPC instances', async () => {
   results.http = 'unreachable'
   await loseLeases(worker)
   expect([list(service), new Set(dialled)]).toEqual(['http,mysql', new Set(['http', 'grpc'])])
+})
+
+test('in an outage, a vanished instance that connects comes before a registered one that refuses', async () => {
+  const [, vanishing] = [await register('a'), await register('v')]
+  const { service, worker } = await open()
+  await loseLeases(vanishing)
+  results.a = 'refused'
+  await loseLeases(worker)
+  expect(list(service)).toBe('v')
+  results.v = 'refused'
+  await sim.run(5_000)
+  expect(list(service)).toBe('a')
 })
 
 test('an instance that would get no requests is not probed', async () => {
