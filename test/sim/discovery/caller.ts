@@ -24,6 +24,8 @@ interface History {
   lastUpMs: number
   /** Whether each probe has connected. */
   readonly probes: boolean[]
+  /** Whether a probe is under way. */
+  isProbing?: boolean
 }
 
 /** What the store has, by instance. `left`: the key was deleted while it was not `up`. */
@@ -33,7 +35,7 @@ export type Listings = ReadonlyMap<Listener, Facts['listing'] | 'left'>
 export class Caller {
   readonly process: ClientProcess
   /** Number of faults that cut it off from the store. */
-  storeCuts = 0
+  #storeCuts = 0
   readonly #network: ServiceNetwork
   readonly #threshold: number
   readonly #views: readonly Service[]
@@ -68,8 +70,10 @@ export class Caller {
     this.#threshold = threshold
     const registry = new Registry(this.process.connect(endpoints), 'conclave/services')
     registry.checks.dial = network.createDial(name, this.process.clock, (id, isMade) => {
+      const history = this.#histories.get(id)
+      if (history !== undefined) history.isProbing = isMade === undefined
       if (isMade === undefined) this.#probed.add(id)
-      else this.#histories.get(id)?.probes.push(isMade)
+      else history?.probes.push(isMade)
     })
     const options = threshold > 0 ? { protectThreshold: threshold } : {}
     const names = [...plan.instances.map((_, i) => `service${i}`), GATEWAY_SERVICE]
@@ -80,9 +84,16 @@ export class Caller {
     for (const view of this.#views) void this.#keepCalling(view, plan.callEveryMs)
   }
 
+  /** Notes that a fault cuts it off from the store, or with -1 that the fault has ended. */
+  countStoreCut(change: 1 | -1): void {
+    this.#storeCuts += change
+    // It may get a new list even between two checks.
+    if (this.#storeCuts === 0) this.#lastList.clear()
+  }
+
   /** Call it often. Returns a broken rule, and counts the cases that the rules were given. */
   check(listings: Listings, nowMs: number, count: (name: string) => void): string | undefined {
-    if (this.storeCuts > 0) this.#storeCutMs = nowMs
+    if (this.#storeCuts > 0) this.#storeCutMs = nowMs
     else this.#connectedMs = nowMs
     this.#recordListings(listings, nowMs)
     const overProbed = new Set(
@@ -159,7 +170,10 @@ export class Caller {
     const isUncertain = mayBeTaken || isUnseen || !this.#told.has(listener)
     if (protocol === 'http') {
       const connects = typeof this.#network.reach(this.process.name, address) === 'object'
-      return facts(!connects ? 'no' : isUncertain ? 'maybe' : 'yes')
+      if (connects) return facts(isUncertain ? 'maybe' : 'yes')
+      // It counts until a probe has failed.
+      const history = this.#histories.get(id)
+      return facts(history?.isProbing && history.probes.at(-1) !== false ? 'maybe' : 'no')
     }
     const leftMs = this.#histories.get(id)?.lastUpMs ?? nowMs
     const hasExpired = nowMs - Math.max(leftMs, this.#storeCutMs + RECONNECT_MS) > SHORT_MS

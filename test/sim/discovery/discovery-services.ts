@@ -180,9 +180,9 @@ export class DiscoveryServices implements Services {
       one.process.unblock()
     } else if (fault === 'cutInstancesFromStore') await this.#cutFromStore(some, wait())
     else if (fault === 'cutCallerFromStore') {
-      caller.storeCuts++
+      caller.countStoreCut(1)
       await this.#cutFromStore([caller], wait())
-      caller.storeCuts--
+      caller.countStoreCut(-1)
     } else if (fault === 'cutCallerFromInstances') {
       for (const { listener } of some) this.#network.cut(caller.process.name, listener.address, 1)
       await wait()
