@@ -114,13 +114,13 @@ describe('a handler', () => {
     expect(sim.logged).toEqual([expect.stringMatching(/progress.. ignored.*'work'.*4096/)])
   })
 
-  test('that closes its own node and waits for that succeeds', async () => {
+  test('that closes its own node and waits for that is aborted', async () => {
     const a = sim.createNode('a')
     a.cron.handle('work', () => a.cron.close({ drainMs: 100 }))
     await sim.settle(a.cron.start())
     await sim.put(a, { name: 'work', runInMs: 0 })
     await sim.run(10_000)
-    expect(sim.eventsOf(a, 'finished')).toMatchObject([{ outcome: 'success' }])
+    expect(sim.eventsOf(a, 'finished')).toMatchObject([{ outcome: 'aborted' }])
     expect(await sim.keys()).not.toContain('cron/g/members/a')
   })
 })
