@@ -25,6 +25,17 @@ const trackWait = (latch: Latch) => {
 }
 
 describe('a latch', () => {
+  test('refuses to count without an id, and needs none to wait or to read', async () => {
+    const latch = new Latch(sim.worker('a').client, 'l', 1)
+    for (const options of [undefined, {}, { id: undefined as unknown as string }])
+      expect(await sim.failure(latch.countDown(options))).toMatchObject({
+        code: 'invalid-argument',
+        message: expect.stringContaining('countDown({ id:'),
+      })
+    expect(await sim.settle(latch.count())).toBe(1)
+    await sim.settle(Promise.all([latch.wait(), latch.countDown({ id: 'a' })]))
+  })
+
   test('opens when the last caller has counted down, and stays open', async () => {
     const [a, b, c] = [createWorker('a'), createWorker('b'), createWorker('c')]
     expect(await sim.settle(c.latch.count())).toBe(2)

@@ -7,14 +7,19 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { checkInteger, checkOptionNames, type Known, sleep } from '../../client/internal.js'
+import {
+  checkInteger,
+  checkOptionNames,
+  invalidArgument,
+  type Known,
+  sleep,
+} from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import { isOutcomeUnknown, isTransient } from '../core/errors.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { readAndWatch } from '../core/retry/read-and-watch.js'
-import { generateOwner } from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
 import {
   type WaitContext,
@@ -28,7 +33,7 @@ import { limitWait, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
 export interface LatchOptions {
   /**
    * Id of this caller, which is counted only once, even if its process restarts. Must not be empty
-   * or contain `/`. Default: a random id.
+   * or contain `/`. Without it, each `countDown` needs an `id`.
    */
   readonly id?: string
 }
@@ -37,7 +42,7 @@ const OPTION_NAMES: Known<keyof LatchOptions> = { id: true }
 
 /** Options for {@link Latch.countDown}. */
 export interface CountDownOptions extends WaitOptions {
-  /** Id of the caller to count. Default: the latch's `id`. */
+  /** Id of the caller to count, which stays the same after a restart. Required, unless the latch has one. */
   readonly id?: string
 }
 
@@ -64,8 +69,8 @@ export class Latch {
   readonly name: string
   /** Number of callers that must count down before the latch opens. */
   readonly total: number
-  /** Id of this caller. */
-  readonly id: string
+  /** Id of this caller, if it was passed. */
+  readonly id: string | undefined
   readonly #client: Keyspace
   readonly #latchKey: string
   readonly #callerRange: { readonly prefix: string }
@@ -90,8 +95,8 @@ export class Latch {
     checkName(name)
     checkInteger(count, 'count', 1, COUNT_MAX)
     checkOptionNames(options, OPTION_NAMES)
-    const { id = generateOwner(client) } = options
-    checkSegment(id, 'id')
+    const { id } = options
+    if (id !== undefined) checkSegment(id, 'id')
     this.#client = client
     this.name = name
     this.total = count
@@ -106,12 +111,17 @@ export class Latch {
    * failure.
    *
    * @returns how many callers are still missing.
-   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`; `failed-precondition`: other clients
-   *   use a different count, or the latch was reset before the outcome was known.
+   * @throws {ConclaveError} `invalid-argument`: there is no id; `cancelled`, `deadline-exceeded`;
+   *   `failed-precondition`: other clients use a different count, or the latch was reset before the
+   *   outcome was known.
    */
   async countDown(options: CountDownOptions = {}): Promise<number> {
     checkOptionNames(options, COUNT_DOWN_NAMES)
     const { id = this.id, ...wait } = options
+    if (id === undefined)
+      throw invalidArgument(
+        `${this.#label} counts each id once, but countDown() got none. Pass one that stays the same after a restart, as in countDown({ id: 'customers' }).`,
+      )
     checkSegment(id, 'id')
     return this.#run(withClientTimeout(this.#client, wait), (waiting) =>
       this.#countDown(`${this.#callerRange.prefix}${id}`, waiting),

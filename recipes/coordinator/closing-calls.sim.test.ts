@@ -45,7 +45,7 @@ const CALLS: Record<string, (app: Coordinator) => Promise<unknown>> = {
   'cron.pause': (app) => new Cron(app.client, 'g').pause(),
   'counter.add': (app) => new Counter(app.client, 'c').add(1),
   'sequence.next': (app) => new Sequence(app.client, 's').next(),
-  'latch.countDown': (app) => new Latch(app.client, 'l', 2).countDown(),
+  'latch.countDown': (app) => new Latch(app.client, 'l', 2).countDown({ id: 'a' }),
   stm: (app) => stm(app.client, (tx) => tx.put('k', 'v')),
 }
 

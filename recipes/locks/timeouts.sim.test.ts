@@ -37,7 +37,8 @@ const WAITS: Readonly<Record<string, (client: Client, options: WaitOptions) => P
     'Election.campaign': (client) => new Election(client, 'a').campaign('x', WAIT),
     'GroupMembership.join': (client, options) =>
       new GroupMembership(client, 'a', { memberId: 'x' }).join(1, options),
-    'Latch.countDown': (client, options) => new Latch(client, 'a', 1).countDown(options),
+    'Latch.countDown': (client, options) =>
+      new Latch(client, 'a', 1, { id: 'a' }).countDown(options),
     'Latch.wait': (client) => new Latch(client, 'a', 1).wait(WAIT),
     'MultiLock.acquire': (client) => new MultiLock(client, ['a', 'b']).acquire(WAIT),
     'Mutex.acquire': (client) => new Mutex(client, 'a').acquire(WAIT),

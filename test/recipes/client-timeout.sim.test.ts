@@ -54,7 +54,7 @@ const CALLS: Readonly<Record<string, (client: Client) => Call | Promise<Call>>> 
   'Election.leader': (client) => () => new Election(client, 'a').leader(),
   'GroupMembership.members': (client) => () =>
     new GroupMembership(client, 'a').members({ consistent: true }),
-  'Latch.countDown': (client) => () => new Latch(client, 'a', 1).countDown(),
+  'Latch.countDown': (client) => () => new Latch(client, 'a', 1).countDown({ id: 'a' }),
   'Latch.reset': (client) => () => new Latch(client, 'a', 1).reset(),
   'PersistentNode.update': async (client) => {
     const node = new PersistentNode(client, 'a', 1)

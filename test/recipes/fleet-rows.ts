@@ -250,7 +250,7 @@ export const FLEET_ROWS: readonly FleetRow[] = [
     events: perClient(1),
     start: counting(async (client, call, count) => {
       const latch = new recipes.Latch(client, `x${call}`, count)
-      await latch.countDown()
+      await latch.countDown({ id: `${client.random.next()}` })
       await latch.wait()
     }),
   },

@@ -80,7 +80,7 @@ const ROWS: Record<string, Row> = {
   'Latch.wait': {
     call: (c, o) => new recipes.Latch(c, 'x', 1).wait(o),
     block: nothing,
-    prepare: (c) => new recipes.Latch(c, 'x', 1).countDown(),
+    prepare: (c) => new recipes.Latch(c, 'x', 1).countDown({ id: 'a' }),
     code,
   },
   'DoubleBarrier.enter': {

@@ -163,7 +163,7 @@ const OBJECTS: Readonly<Record<string, () => object | Promise<object>>> = {
   Election: () => new recipes.Election(client, 'election'),
   GroupMembership: () => new recipes.GroupMembership(client, 'group', { memberId: 'a' }),
   Inspector: () => new recipes.Inspector(client),
-  Latch: () => new recipes.Latch(client, 'latch', 2),
+  Latch: () => new recipes.Latch(client, 'latch', 2, { id: 'a' }),
   LeaderSelector: () => new recipes.LeaderSelector(client, 'selector'),
   Leadership: () => sim.settle(new recipes.Election(client, `led-${objectCount++}`).campaign('a')),
   Lock: () => sim.settle(new recipes.Mutex(client, `locked-${objectCount++}`).acquire()),

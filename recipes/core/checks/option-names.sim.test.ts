@@ -62,7 +62,7 @@ function callsOn(
   const election = new recipes.Election(session, 'election')
   const group = new recipes.GroupMembership(client, 'group', { memberId: 'a' })
   const inspector = new recipes.Inspector(client)
-  const latch = new recipes.Latch(client, 'latch', 2)
+  const latch = new recipes.Latch(client, 'latch', 2, { id: 'a' })
   const selector = new recipes.LeaderSelector(client, 'selector')
   const locks = new recipes.MultiLock(session, ['x', 'y'])
   const mutex = new recipes.Mutex(session, 'mutex')

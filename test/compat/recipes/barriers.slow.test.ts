@@ -62,7 +62,10 @@ onServers((server) => {
 
   test('a latch opens after the given number of countdowns, and can be reset', async () => {
     const [a, b] = [server.client(), server.client()]
-    const [one, two] = [new Latch(a, 'latch', 2), new Latch(b, 'latch', 2)]
+    const [one, two] = [
+      new Latch(a, 'latch', 2, { id: 'a' }),
+      new Latch(b, 'latch', 2, { id: 'b' }),
+    ]
     const waiting = Promise.all([one.wait(), two.wait()])
     expect(await one.countDown()).toBe(1)
     expect(await one.countDown()).toBe(1)

@@ -105,7 +105,7 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
   Latch: {
     async once(client, name) {
       const latch = new recipes.Latch(client, name, 1)
-      await Promise.all([latch.wait(), latch.countDown()])
+      await Promise.all([latch.wait(), latch.countDown({ id: 'a' })])
       await latch.reset()
     },
   },

@@ -190,7 +190,7 @@ export const LOCK_SCENARIOS: Scenarios = {
   },
   async 'latch: count down and reset'({ user, name }) {
     const latch = new Latch(user, name, 2)
-    expect(await latch.countDown()).toBe(1)
+    expect(await latch.countDown({ id: 'a' })).toBe(1)
     await latch.reset()
     expect(await latch.count()).toBe(2)
   },
@@ -199,7 +199,7 @@ export const LOCK_SCENARIOS: Scenarios = {
     await waitThenUnblock(
       user,
       () => latch.wait(),
-      () => new Latch(root, name, 1).countDown(),
+      () => new Latch(root, name, 1).countDown({ id: 'a' }),
     )
     expect(await latch.count()).toBe(0)
   },
