@@ -26,7 +26,7 @@ test('holds everything on one lease but its registration and its role in a queue
   app.lead('reconciler', () => {})
   await sim.settle(app.schedule('invoices', '@daily', () => {}))
   app.queue('mails').consume(() => {})
-  await sim.settle(app.lock(['order', 7]))
+  const lock = await sim.settle(app.lock(['order', 7]))
   await sim.run(100)
   const { kvs } = await sim.settle(app.client.kv.getAll({ all: true }))
   const leased = kvs.filter(({ lease }) => lease !== 0n)
@@ -40,7 +40,7 @@ test('holds everything on one lease but its registration and its role in a queue
     ['conclave/services/orders/a', false],
   ])
   expect(registration.instance).toMatchObject({ id: 'a', version: '1.2', protocol: 'http' })
-  await sim.settle(Promise.all([app.close(), app.close()]))
+  await sim.settle(Promise.all([app.close(), app.close(), lock.release()]))
   expect(await sim.keys()).toEqual(['conclave/cron/orders/jobs/invoices'])
   expect([app.client.closed, sim.logged]).toEqual([false, []])
   expect((await sim.failure(app.lock('x'))).code).toBe('closed')

@@ -13,15 +13,14 @@ afterEach(() => sim.stop())
 const RATE = { limit: 1, intervalMs: 600_000 }
 const codeOf = (call: Promise<unknown>) => call.catch(({ code }) => code)
 
-test('close() waits for a callback with a permit, frees other permits and refuses waiters', async () => {
+test('close() waits for a callback with a permit, and refuses waiters', async () => {
   const { app, sleep } = sim.createInstance('a')
-  const uploads = app.semaphore('uploads', { limit: 2 })
-  expect((await sim.settle(uploads.acquire())).owner).toBe('a')
-  const used = uploads.using((permit) => sleep(3_000).then(() => permit.held))
+  const uploads = app.semaphore('uploads', { limit: 1 })
+  const used = uploads.using((permit) => sleep(3_000).then(() => permit.held && permit.owner))
   await sim.run(100)
   const waiter = codeOf(uploads.using(() => 'ran'))
   await sim.settle(app.close())
-  expect(await sim.settle(Promise.all([used, waiter]))).toEqual([true, 'closed'])
+  expect(await sim.settle(Promise.all([used, waiter]))).toEqual(['a', 'closed'])
   expect(await sim.keys()).toEqual(['conclave/semaphores/orders/uploads/limit'])
 })
 

@@ -5,6 +5,7 @@ import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { readProperty } from '../../client/internal.js'
 import type { Callback, CallbackOwner } from './callbacks/callback.js'
 import { exemptListener, listCallersOf } from './callbacks/context.js'
+import { Holds } from './callbacks/holds.js'
 import { RunningWork } from './callbacks/running-work.js'
 import { hasCode } from './errors.js'
 import type { OutageBuffer } from './outage/outage-buffer.js'
@@ -17,14 +18,16 @@ const PHASES = {
   open: 0,
   /** Refuses new registrations, leaders, jobs and consumers. */
   draining: 1,
+  /** Refuses `receive` and `claim`. */
+  settling: 2,
   /** Refuses locks, permits and `once`. */
-  releasing: 2,
+  releasing: 3,
   /** Refuses `fetch`. */
-  finishing: 3,
+  finishing: 4,
   /** Has aborted all signals. */
-  aborting: 4,
+  aborting: 5,
   /** Refuses everything. */
-  closed: 5,
+  closed: 6,
 }
 
 /** See {@link PHASES}. */
@@ -44,8 +47,15 @@ export interface Part {
   resign?(): unknown
   /** Resolves when a leader that has outlasted {@link resign} has had the rest of its time. */
   waitUntilResigned?(): unknown
+  /** Hands out no more items. */
+  settle?(): void
   release?(): unknown
   end?(): void
+}
+
+/** A lock or a permit. Several locks that are taken together always have a callback. */
+interface Handle extends AsyncDisposable {
+  readonly ownership?: { addTo(holds: Holds): void }
 }
 
 const NOUNS = {
@@ -65,6 +75,7 @@ export function describeCallback({ kind, name, id }: Work): string {
 /** A coordinator, seen from its recipes. */
 export class Owner implements CallbackOwner {
   readonly running = new RunningWork<Callback>()
+  readonly holds = new Holds()
   readonly problems: Problems
   phase: Phase = 'open'
   /** When closing has to end, on the client's monotonic clock. */
@@ -128,14 +139,14 @@ export class Owner implements CallbackOwner {
    */
   readonly rethrow = async (error: unknown): Promise<never> => {
     const isClosedError = hasCode(error, 'closed') && this.hasReached('draining')
-    const isFromClosing = this.hasReached(isClosedError ? 'releasing' : 'aborting')
+    const isFromClosing = this.hasReached(isClosedError ? 'settling' : 'aborting')
     if (isFromClosing && this.phase !== 'closed' && listCallersOf(this).length === 0)
       await exemptListener(new Promise<void>((end) => this.add({ end })))
     throw isClosedError ? this.createClosedError() : error
   }
 
   /** Acquires a lock or a permit, unless closing refuses it. */
-  async acquire<T extends AsyncDisposable | undefined>(acquire: () => Promise<T>): Promise<T> {
+  async acquire<T extends Handle | undefined>(acquire: () => Promise<T>): Promise<T> {
     try {
       this.checkBefore('releasing')
       return this.admit(await acquire())
@@ -145,7 +156,8 @@ export class Owner implements CallbackOwner {
   }
 
   /** Returns a new lock or permit, or releases it if it comes too late. @throws {ConclaveError} `closed`. */
-  admit<T extends AsyncDisposable | undefined>(held: T): T {
+  admit<T extends Handle | undefined>(held: T): T {
+    held?.ownership?.addTo(this.holds)
     if (!this.hasReached('releasing')) return held
     held?.[Symbol.asyncDispose]().then(undefined, () => {})
     throw this.createClosedError()

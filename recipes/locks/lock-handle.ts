@@ -38,7 +38,8 @@ export class LockHandle implements AsyncDisposable {
 
   /**
    * Aborts when the lock is lost, with a {@link LostError} as its reason, and when its callback
-   * exceeds `handlerTimeoutMs`. It does not abort on release.
+   * exceeds `handlerTimeoutMs`. Without a callback, it aborts 5 s before the time limit of its
+   * coordinator's `close()`. It does not abort on release.
    *
    * If another client deletes the key, the next holder may start before the abort. A holder watches
    * its key only after a second, so a shorter hold learns of the deletion from `release()`.

@@ -134,7 +134,7 @@ test.each([
         () => starts.push(sim.now),
         () => {},
       )
-      await sim.settle(receiving.then(() => visitor.close()))
+      await sim.settle(receiving.then(() => visitor.close({ drainMs: 0 })))
       await sim.run(gapMs)
     }
     expect(starts).toHaveLength(count)

@@ -112,9 +112,14 @@ export class Demand<T> {
     return deliveries
   }
 
+  /** Rejects the waiting calls. */
+  rejectCalls(error: unknown): void {
+    this.#requests.rejectAll(error)
+  }
+
   /** Rejects the waiting calls, and tells the consumers. */
   fail(error: unknown, delayMs: number): void {
-    this.#requests.rejectAll(error)
+    this.rejectCalls(error)
     for (const consumer of this.consumers) consumer.onFailure(error, delayMs)
   }
 }

@@ -24,12 +24,13 @@ import {
   type Txn,
 } from '../../../client/index.js'
 import type { Callback } from '../../core/callbacks/callback.js'
+import type { Hold } from '../../core/callbacks/holds.js'
 import { hasCode, type LossReason, LostError, NotHeldError } from '../../core/errors.js'
 import { type Failure, formatFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Work } from '../../core/session/retained-keys.js'
-import { createCancelledError } from '../errors.js'
+import { createCancelledError, createStopError } from '../errors.js'
 import { createDeleteOps } from '../lookup/changes.js'
 import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../store/attempts.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
@@ -85,7 +86,7 @@ type Write = (lease: Lease | undefined) => Op[]
 const valueReporters = new WeakMap<QueueKeys, FailureReporter>()
 
 /** The claim that one worker has on one item. */
-export class ItemClaim {
+export class ItemClaim implements Hold {
   readonly membership: Membership
   readonly id: string
   readonly token: number
@@ -141,6 +142,10 @@ export class ItemClaim {
     return { kind: 'item', name: this.membership.keys.name, id: this.id }
   }
 
+  get hasCallback(): boolean {
+    return this.callback !== undefined
+  }
+
   get attempt(): PlannedAttempt {
     return { record: this.record, preparation: this.#preparation }
   }
@@ -194,6 +199,14 @@ export class ItemClaim {
     this.membership.session.reportLoss(this.work, reason)
     this.#abort(this.#lostError)
     this.#end(true)
+  }
+
+  /** Aborts the signal of an item without a handler, unless it is being settled. */
+  interrupt(): void {
+    if (this.#state !== 'held') return
+    this.isInterrupted = true
+    const text = 'The queue was closed before the item was acknowledged or returned.'
+    this.#abort(createStopError(text, () => this.willRunAgain))
   }
 
   /** Reads the record again, and aborts the signal if the item was cancelled. Never rejects. */
