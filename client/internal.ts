@@ -33,6 +33,7 @@ export { formatDate } from './host/text/format-date.js'
 export { hidePasswords } from './host/text/hide-passwords.js'
 export { checkWellFormed, toBytes, toKey, toText } from './kv/bytes.js'
 export { encodeChange } from './kv/encode-change.js'
+export { encodeJson } from './kv/encode-json.js'
 export { withToJson } from './kv/json-form.js'
 export { toTxnResult } from './kv/op-result.js'
 export {

@@ -7,7 +7,9 @@ import { isDeepStrictEqual, types } from 'node:util'
 import { ConclaveError } from '../errors.js'
 import { type Bytes, describeKey, toBytes, toText } from './bytes.js'
 import { applyJsonChange, findRoundedNumber } from './json-change.js'
-import { decodeValue, encodeValue, type ValueCodec } from './value-codec.js'
+import { decodeValue, encodeJsonValue, encodeValue, type ValueCodec } from './value-codec.js'
+
+const LENIENT_JSON = { encode: (value: unknown) => JSON.stringify(value) ?? encodeJsonValue(value) }
 
 /**
  * Returns the bytes that differ from `stored` only where `value` differs from what `stored` decodes
@@ -22,11 +24,14 @@ export function encodeChange<In>(
   stored: Uint8Array | undefined,
   value: In,
 ): Bytes {
-  const encoded = encodeValue(codec, value)
+  // A schema may have made a `Set` of a stored array, which is not lost while it stays unchanged.
+  const isJson = stored !== undefined && codec.encode === encodeJsonValue
+  const lenient = isJson ? LENIENT_JSON : codec
+  const encoded = encodeValue(lenient, value)
   const after = parseJson(encoded)
   if (after === undefined) return encoded
   const decode = (bytes: Bytes) => decodeValue(codec, toBytes(bytes, 'value'), key)
-  const encode = (decoded: unknown) => attempt(() => asText(codec.encode(decoded as In))) ?? ''
+  const encode = (decoded: unknown) => attempt(() => asText(lenient.encode(decoded as In))) ?? ''
   const refuse = (reason: string) =>
     new ConclaveError(
       'invalid-value',
@@ -45,6 +50,7 @@ export function encodeChange<In>(
 
   const result = decode(bytes)
   if (types.isPromise(result) || isDeepStrictEqual(result, value)) return bytes
+  if (isJson) encodeJsonValue(value)
   // Then `value` must be the schema's input, and must not pass for its output, as milliseconds
   // do if the schema converts seconds.
   const asInput = attempt(() => decode(encoded))

@@ -6,6 +6,7 @@ import { describeValue } from '../describe-value.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import { messageOf } from '../thrown-value.js'
 import { type Bytes, describeKey } from './bytes.js'
+import { encodeJson } from './encode-json.js'
 
 /**
  * Converts values of one type to and from bytes. The package includes the codecs {@link bytes},
@@ -87,6 +88,9 @@ export const text: ValueCodec<string> = {
 /**
  * Codec for JSON. Does not check whether the values that it reads are of type `T`.
  *
+ * A write fails with `invalid-argument` if JSON would lose a part of the value, such as a `Set`, a
+ * `Map`, a promise or `NaN`. A `Date` becomes a string.
+ *
  * @example
  * const limits = client.kv.withCodec(json<{ perSecond: number }>())
  * await limits.put('limits/api', { perSecond: 100 })
@@ -102,17 +106,17 @@ export function json<In, Out>(schema: StandardSchema<In, Out>): ValueCodec<Out, 
 export function json(schema?: StandardSchema): ValueCodec<unknown> {
   const check = schema === undefined ? undefined : schemaCheck(schema)
   return {
-    encode(value) {
-      const encoded: string | undefined = JSON.stringify(value)
-      if (encoded === undefined)
-        throw invalidArgument(`JSON cannot represent the value ${describeValue(value)}.`)
-      return encoded
-    },
+    encode: encodeJsonValue,
     decode(value) {
       const parsed: unknown = JSON.parse(UTF_8.decode(value))
       return check === undefined ? parsed : check(parsed)
     },
   }
+}
+
+/** The `encode` of every {@link json} codec. */
+export function encodeJsonValue(value: unknown): string {
+  return encodeJson(value)
 }
 
 /**

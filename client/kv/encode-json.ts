@@ -1,0 +1,80 @@
+/** Converts a user's value to JSON, and refuses one whose contents would be lost on the way. */
+
+import { types } from 'node:util'
+import { describeValue } from '../describe-value.js'
+import { invalidArgument } from '../errors.js'
+
+/** A part of a value that JSON would lose, and the keys that lead to it. */
+interface Loss {
+  readonly what: string
+  readonly path: (string | number)[]
+}
+
+/** Objects that lose their contents even if they also have fields. */
+const CONTAINERS = new Set(['Set', 'Map', 'Promise', 'Error'])
+
+/**
+ * Returns the JSON text of a value.
+ *
+ * @param name the start of the path in an error.
+ * @throws {ConclaveError} `invalid-argument`: the value has no JSON form, or contains a number that
+ *   is not finite, or a built-in object whose contents are not fields, such as a `Set` or a promise.
+ * @throws {TypeError} the value contains a bigint or a circular reference.
+ */
+export function encodeJson(value: unknown, name = 'value'): string {
+  const text: string | undefined = JSON.stringify(value)
+  if (text === undefined)
+    throw invalidArgument(`JSON cannot represent the value ${describeValue(value)}.`)
+  // A replacer function would make JSON.stringify several times slower.
+  const loss = findLoss(value, '')
+  if (loss === undefined) return text
+  const path = loss.path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`)).join('')
+  throw invalidArgument(
+    `JSON would lose the ${loss.what} at ${name}${path}. Convert it to an array, a plain object or a string.`,
+  )
+}
+
+function findLoss(value: unknown, key: string | number): Loss | undefined {
+  if (typeof value === 'object' && value !== null) return findLossIn(value, key)
+  return typeof value === 'number' && !Number.isFinite(value)
+    ? { what: `number ${value}`, path: [] }
+    : undefined
+}
+
+/** @param key undefined for the result of a `toJSON`, which JSON does not convert again. */
+function findLossIn(value: object, key?: string | number): Loss | undefined {
+  const { toJSON } = value as { toJSON?: unknown }
+  if (typeof toJSON === 'function' && key !== undefined) {
+    if (types.isDate(value) || ArrayBuffer.isView(value)) return undefined
+    const form: unknown = toJSON.call(value, String(key))
+    return typeof form === 'object' && form !== null ? findLossIn(form) : findLoss(form, key)
+  }
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) {
+      const loss = Number.isFinite(value[i]) ? undefined : findLoss(value[i], i)
+      if (loss !== undefined) return prependKey(i, loss)
+    }
+    return undefined
+  }
+  for (const name in value) {
+    // biome-ignore lint/suspicious/noPrototypeBuiltins: in this loop, V8 optimizes only this form.
+    if (!Object.prototype.hasOwnProperty.call(value, name)) continue
+    const loss = findLoss((value as Record<string, unknown>)[name], name)
+    if (loss !== undefined) return prependKey(name, loss)
+  }
+  return value.constructor === Object ? undefined : findHiddenContents(value)
+}
+
+function prependKey(key: string | number, { what, path }: Loss): Loss {
+  return { what, path: [key, ...path] }
+}
+
+/** Built-in objects have a tag of their own, in any realm. Instances of classes have none. */
+function findHiddenContents(value: object): Loss | undefined {
+  const tag = Object.prototype.toString.call(value)
+  if (tag === '[object Object]' || types.isTypedArray(value)) return undefined
+  if (types.isBoxedPrimitive(value)) return findLoss(value.valueOf(), '')
+  const what = tag.slice('[object '.length, -1)
+  const isLost = CONTAINERS.has(what) || Object.keys(value).length === 0
+  return isLost ? { what, path: [] } : undefined
+}
