@@ -219,7 +219,8 @@ export const ADVICE = {
   'item-failed': 'The item whose result was awaited has become a dead letter.',
   /**
    * `UnrecoverableError`: your handler throws this error to skip the remaining retries. A queue
-   * item then becomes a dead letter, and a cron run counts as failed.
+   * item then becomes a dead letter, and a cron run counts as failed. A callback that returns an
+   * Observable or a generator fails with the same code.
    */
   unrecoverable: 'Another attempt cannot resolve the failure. Correct the item and requeue it.',
   /**

@@ -129,12 +129,11 @@ test('a second coordinator of a service gets another name and a warning, unless 
 })
 
 describe('a lock', () => {
-  test('refuses a generator function, and warns of a result that runs after the release', async () => {
+  test('refuses a generator function, and a result that would run after the release', async () => {
     const { app } = sim.createInstance('a')
     async function* charge() {}
     expect((await sim.failure(app.lock('x', charge))).message).toMatch(/not be a generator/)
-    await sim.settle(app.lock('x', () => charge()))
-    expect(sim.logged).toEqual([expect.stringMatching(/returned an Observable or a generator/)])
+    expect((await sim.failure(app.lock('x', () => charge()))).code).toBe('unrecoverable')
   })
 
   test('belongs to its service unless it is shared, and its parts do not nest', async () => {

@@ -1,8 +1,6 @@
 /** What a coordinator gives its recipes: sessions, outage buffer, running work, deadline and phase. */
 
-import { types } from 'node:util'
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { readProperty } from '../../client/internal.js'
 import type { Callback, CallbackOwner } from './callbacks/callback.js'
 import { exemptListener, listCallersOf } from './callbacks/context.js'
 import { Holds } from './callbacks/holds.js'
@@ -84,7 +82,6 @@ export class Owner implements CallbackOwner {
   isClosingOnSignal = false
   readonly #parts = new Set<Part>()
   readonly #named = new Map<string, Part>()
-  #hasWarned = false
 
   /** @param buffer undefined without `outageMsMax`. */
   constructor(
@@ -166,18 +163,5 @@ export class Owner implements CallbackOwner {
   createClosedError(): ConclaveError {
     const message = `The coordinator of '${this.service}' is closed. Create a new one.`
     return new ConclaveError('closed', message)
-  }
-
-  /** Warns once of a result that does its work only when it is consumed. */
-  checkResult(work: Work, result: unknown): void {
-    if (this.#hasWarned || Object(result) !== result) return
-    const hasMethod = (name: string) => typeof readProperty(result, name) === 'function'
-    this.#hasWarned =
-      types.isGeneratorObject(result) || (hasMethod('subscribe') && hasMethod('pipe'))
-    if (this.#hasWarned)
-      this.client.log?.warn(
-        `The callback of ${describeCallback(work)} returned an Observable or a generator, and counts as finished before that has run. ` +
-          'Consume it in the callback, with lastValueFrom() or for await.',
-      )
   }
 }

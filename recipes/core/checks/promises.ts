@@ -1,4 +1,4 @@
-/** Detects promises from callbacks that must return their result at once. */
+/** Detects results of callbacks whose work is not done: promises, Observables and generators. */
 
 import type { ConclaveError } from '../../../client/index.js'
 import { invalidArgument, readProperty } from '../../../client/internal.js'
@@ -6,6 +6,13 @@ import { invalidArgument, readProperty } from '../../../client/internal.js'
 /** Whether a value is a promise, including one of another realm or library. */
 export function isPromise(value: unknown): value is PromiseLike<unknown> {
   return typeof readProperty(value, 'then') === 'function'
+}
+
+/** Whether a value is an Observable or a generator, including one that a compiler has rewritten. */
+export function isLazyResult(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  const has = (method: string) => typeof readProperty(value, method) === 'function'
+  return (has('subscribe') && (has('pipe') || has('forEach'))) || (has('next') && has('throw'))
 }
 
 /** Whether a value is a promise. If so, its rejection is ignored, since no caller awaits it. */
