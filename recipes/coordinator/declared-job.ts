@@ -2,7 +2,7 @@
 
 import { types } from 'node:util'
 import { checkString, describeValue, invalidArgument } from '../../client/internal.js'
-import { type CronJob, DEFAULTS } from '../cron/store/job.js'
+import type { CronJob } from '../cron/store/job.js'
 import type { JobOptions } from './options.js'
 
 /** Leaves out `firstRun`, which only the declaring node needs. @throws {ConclaveError} */
@@ -16,7 +16,5 @@ export function createJob(name: string, when: string | Date, options: JobOptions
     )
   if (types.isDate(when)) return { name, runAtMs: when.getTime(), ...rest }
   checkString(when, 'The schedule')
-  const hasRule = (rest.catchUp ?? rest.graceMs ?? rest.windowMs) !== undefined
-  const lateness = !hasRule && ({ catchUp: 'all', windowMs: DEFAULTS.graceMs } as const)
-  return { name, schedule: when, ...rest, ...lateness }
+  return { name, schedule: when, ...rest }
 }

@@ -100,10 +100,7 @@ export interface LeadOptions
   extends ScopeOptions,
     Pick<LeaderSelectorOptions, 'stopTimeoutMs' | 'backoffMinMs' | 'backoffMaxMs'> {}
 
-/**
- * Options for `Coordinator.schedule`. Without `catchUp`, `graceMs` and `windowMs`, every tick runs
- * that is at most a minute late.
- */
+/** Options for `Coordinator.schedule`. */
 export interface JobOptions
   extends ScopeOptions,
     Omit<

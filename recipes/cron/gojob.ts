@@ -150,7 +150,8 @@ export class GoJob implements AsyncDisposable {
   async #put(cron: Cron, name: string): Promise<void> {
     const { spec, task } = this.#tasks.get(name)!
     if (!cron.handles(name)) cron.handle(name, (context) => this.#run(task, context))
-    await cron.put({ name, schedule: spec, dialect: 'unix' })
+    // The Go library does not make up for downtime.
+    await cron.put({ name, schedule: spec, dialect: 'unix', catchUp: 'skip' })
   }
 
   async #stopTask(task: GoJobTask): Promise<void> {
@@ -161,11 +162,11 @@ export class GoJob implements AsyncDisposable {
     }
   }
 
-  async #run(task: GoJobTask, context: RunContext): Promise<void> {
+  async #run(task: GoJobTask, context: RunContext): Promise<unknown> {
     const onAbort = () => void this.#stopTask(task)
     context.signal.addEventListener('abort', onAbort, { once: true })
     try {
-      await task.run(context)
+      return await task.run(context)
     } finally {
       context.signal.removeEventListener('abort', onAbort)
     }

@@ -168,12 +168,11 @@ test('a clock that was ahead is a finding, and its remedy works', async () => {
   expect([await doctor(), ticks.length > 0]).toEqual([[], true])
 })
 
-test('retries without a limit get a warning and a finding, and can be cancelled', async () => {
+test('retries get a finding, and can be cancelled', async () => {
   const { app } = sim.createInstance('a')
   let count = 0
   const fail = () => Promise.reject(new Error(`The bank is down (${++count})`))
   const cron = await sim.settle(app.schedule('job', '0 0 1 1 *', fail, { backoffMinMs: 1_000 }))
-  expect(sim.logged).toEqual([expect.stringContaining('Set attemptsMax')])
   await sim.settle(cron.trigger('job'))
   await sim.until('three attempts', () => count === 3)
   await sim.run(100)

@@ -54,7 +54,7 @@ export function mergeHistory<Run extends { readonly scheduledMs: number }>(
 }
 
 /** Returns a warning if a trigger of this job would be skipped now, or else no line. */
-export function warnIfSkipped({ job: { overlap = 'skip' }, running }: JobSummary): string[] {
+export function warnIfSkipped({ job: { overlap }, running }: JobSummary): string[] {
   if (overlap !== 'skip' || running.length === 0) return []
   return [
     'A run is still active, so this one is likely to be skipped. Try again when it has ended.',

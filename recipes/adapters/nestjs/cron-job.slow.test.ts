@@ -1,5 +1,6 @@
 /** Compares the times of `@Cron()` with those that `@nestjs/schedule` computes. */
 
+import { execFileSync } from 'node:child_process'
 import { expect, test } from '@jest/globals'
 import { CronExpression as Theirs } from '@nestjs/schedule'
 import { CronTime } from 'cron'
@@ -72,4 +73,25 @@ test('invalid arguments name the remedy', () => {
   expect(() => toSchedule(new Date(Number.NaN), {})).toThrow('a cron expression or a Date')
   expect(() => toSchedule('@daily', { utcOffset: 7 })).toThrow('in minutes')
   expect(() => toSchedule('@daily', { utcOffset: 60, timeZone: 'UTC' })).toThrow('Pass one')
+})
+
+test.each([
+  ['', 'UTC'],
+  ['CST-8', 'Etc/GMT-8'],
+  ['PST8', 'Etc/GMT+8'],
+  ['Europe/Berlin', 'Europe/Berlin'],
+  ['XYZ13', expect.stringMatching(/no IANA name.*XYZ13|^UTC$/)],
+])('with TZ=%s, the default zone is %s', (TZ, expected) => {
+  const program = `import('./dist/recipes/adapters/nestjs/cron-dialect.js')
+    .then((dialect) => dialect.translateNestZone())
+    .then(console.log, (error) => console.log(error.message))`
+  const env = { ...process.env, TZ }
+  expect(`${execFileSync(process.execPath, ['-e', program], { env })}`.trim()).toEqual(expected)
+})
+
+test('a job does not make up for downtime unless it asks to, and its triggers wait', () => {
+  const [, options] = toSchedule('@daily', { waitForCompletion: true })
+  expect(options).toMatchObject({ catchUp: 'all', windowMs: 60_000 })
+  expect(options).not.toHaveProperty('overlap')
+  expect(toSchedule('@daily', { catchUp: 'one' })[1]).not.toHaveProperty('windowMs')
 })

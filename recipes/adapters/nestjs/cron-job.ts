@@ -4,6 +4,7 @@ import { describeValue, invalidArgument } from '../../../client/internal.js'
 import { createJob } from '../../coordinator/declared-job.js'
 import type { JobOptions } from '../../coordinator/options.js'
 import { toPlainJob } from '../../cron/store/check-job.js'
+import { DEFAULTS } from '../../cron/store/job.js'
 import { createJobRecord } from '../../cron/store/job-record.js'
 import { createTicks, type Ticks } from '../../cron/store/ticks.js'
 import { translateNestExpression, translateNestZone } from './cron-dialect.js'
@@ -50,11 +51,14 @@ export function toTicks(name: string, time: CronTime, given: CronOptions): Ticks
 export function toSchedule(time: CronTime, given: CronOptions): [string, JobOptions] {
   const { name, disabled, initialDelay, unrefTimeout, threshold, ...others } = given
   const { timeZone, utcOffset, waitForCompletion, ...job } = others
+  const hasCatchUp = (job.catchUp ?? job.graceMs ?? job.windowMs) !== undefined
   const options: JobOptions = {
-    overlap: waitForCompletion ? 'skip' : 'allow',
+    ...(!waitForCompletion && { overlap: 'allow' }),
     dialect: 'unix',
     timeZone: translateNestZone(timeZone, utcOffset),
     ...job,
+    // `@nestjs/schedule` does not make up for downtime. The minute covers a failover.
+    ...(!hasCatchUp && { catchUp: 'all', windowMs: DEFAULTS.graceMs }),
   }
   if (typeof time === 'string')
     return [job.dialect === undefined ? translateNestExpression(time) : time, options]

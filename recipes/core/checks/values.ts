@@ -39,22 +39,6 @@ export function checkCodec(codec: unknown, methods: readonly ('encode' | 'decode
 }
 
 /**
- * Checks that a value can be stored as JSON.
- *
- * @throws {ConclaveError} `invalid-argument`: the value contains a bigint or a circular reference,
- *   or is `undefined`, a function or a symbol.
- */
-export function checkJson(value: unknown, name: string): void {
-  let problem = `JSON cannot represent ${describeValue(value)}`
-  try {
-    if (JSON.stringify(value) !== undefined) return
-  } catch (error) {
-    problem = (error as Error).message
-  }
-  throw invalidArgument(`${name} must be a value that JSON can represent: ${problem}.`)
-}
-
-/**
  * Rejects direct calls to a constructor that only the recipes may call.
  *
  * @param isInternal whether the constructor got the arguments that only the recipes can pass.

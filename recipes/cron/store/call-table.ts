@@ -19,7 +19,8 @@ export type JobCall = 'add' | 'put' | 'remove' | 'pause' | 'resume' | 'trigger' 
  * - `delete`: all records go. An active run continues, but its end has no effect.
  * - `hold`, `release`: ticks and the retries of earlier runs wait, or go on.
  * - `run`: the requested run starts.
- * - `overlap`: its overlap policy decides, and may skip it. `wait`: the same, but it is not skipped.
+ * - `overlap`: it waits, unless the job or the call sets a policy, which may skip it. `wait`: the
+ *   same, but it is never skipped.
  */
 export type JobEffect =
   | ('none' | 'refuse' | 'store' | 'delete' | 'hold' | 'release')

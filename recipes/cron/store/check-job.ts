@@ -7,20 +7,21 @@ import {
   checkOptionNames,
   checkString,
   describeValue,
+  encodeJson,
   invalidArgument,
   type Known,
+  messageOf,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../core/checks/names.js'
-import { checkJson } from '../../core/checks/values.js'
 import { toPlainSchedule } from '../schedule/schedule.js'
 import { findTimeZone } from '../schedule/time-zone.js'
 import { checkZoneName } from '../schedule/zone-names.js'
 import {
   type CronJob,
-  getAttemptsMax,
   type JobAfter,
   type NodeTags,
   type OverlapOption,
+  withImpliedOptions,
 } from './job.js'
 import { createTicks } from './ticks.js'
 
@@ -64,8 +65,6 @@ const JOB_NAMES: Known<keyof CronJob> = {
 
 const AFTER_NAMES: Known<keyof JobAfter> = { job: true, on: true }
 
-const ENDLESS_RETRIES =
-  'It has a backoff but no attemptsMax, so a run that keeps failing is retried without end. Set attemptsMax.'
 const NODES_MAX = 1_000
 const ATTEMPTS_MAX = 1_000
 const CATCH_UP_MAX = 1_000
@@ -87,15 +86,14 @@ const OVERLAP_OPTIONS: readonly OverlapOption[] = [
  */
 export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly string[] } {
   checkJob(given)
-  const { dialect: _dialect, ...rest } = withOwnData(given)
-  const ofRetry = Number.isFinite(getAttemptsMax(rest)) ? [] : [ENDLESS_RETRIES]
-  if (given.schedule === undefined) return { job: rest, warnings: ofRetry }
+  const { dialect: _dialect, ...rest } = withImpliedOptions(withOwnData(given))
+  if (given.schedule === undefined) return { job: rest, warnings: [] }
   const { text, timeZone, warnings } = readSchedule(given.schedule, given)
   const job = { ...rest, schedule: text, ...(timeZone !== undefined && { timeZone }) }
   if (timeZone !== undefined && findTimeZone(timeZone) === undefined) checkJobZone(job)
   // Throws if the expression is invalid.
   createTicks(job)
-  return { job, warnings: [...warnings, ...ofRetry] }
+  return { job, warnings }
 }
 
 /**
@@ -105,8 +103,14 @@ export function toPlainJob(given: CronJob): { job: CronJob; warnings: readonly s
  */
 export function withOwnData<T extends { readonly data?: unknown }>(given: T): T {
   if (given.data === undefined) return given
-  checkJson(given.data, 'data')
-  return { ...given, data: JSON.parse(JSON.stringify(given.data)) }
+  try {
+    return { ...given, data: JSON.parse(encodeJson(given.data, 'data')) }
+  } catch (error) {
+    throw invalidArgument(
+      `data must be a value that JSON can represent: ${messageOf(error)}`,
+      error,
+    )
+  }
 }
 
 /** @throws {ConclaveError} `invalid-argument`: the schedule's time zone is not an IANA name. */

@@ -34,7 +34,15 @@ test.each<[object, Partial<CronJob>]>([
     { timeoutMs: 5, jitterMs: 1 },
     { handlerTimeoutMs: 5, jitterMs: 1 },
   ],
-  [{ retry: { minMs: 0 } }, { backoffMinMs: 0 }],
+  [{ retry: { attempts: 5, minMs: 0 } }, { attemptsMax: 5, backoffMinMs: 0 }],
+  [
+    { schedule: '@daily', sinceMs: 1, catchUp: 'all', windowMs: 60_000, graceMs: 86_400_000 },
+    { schedule: '@daily' },
+  ],
+  [
+    { schedule: '@daily', catchUp: 'all', windowMs: 60_000 },
+    { schedule: '@daily', catchUp: 'all', windowMs: 60_000 },
+  ],
   [
     { retry: { attempts: 3, minMs: 10, maxMs: 20 }, jitterMs: 1 },
     { backoffMaxMs: 20, jitterMs: 1, attemptsMax: 3, backoffMinMs: 10 },
@@ -47,13 +55,13 @@ test.each<[object, Partial<CronJob>]>([
     expect(await sim.settle(cron.put(same))).toBe(false)
 })
 
-test('a job with an empty `retry` is retried without a limit', async () => {
+test.each([{}, { minMs: 1 }])('a job stored with the `retry` %j has no limit', async (retry) => {
   let attempts = 0
-  await store({ retry: {} })
+  await store({ retry })
   await sim.settle(cron.handle('j', () => Promise.reject(++attempts)).start())
   await sim.settle(cron.trigger('j'))
-  await sim.run(10_000)
-  expect(attempts).toBeGreaterThan(3)
+  await sim.run(40_000)
+  expect(attempts).toBeGreaterThan(5)
 })
 
 test('a run has the stored spelling of `overlap` after each write', async () => {
@@ -77,6 +85,7 @@ test('a declaration has the digest that 0.6 has stored for it', () => {
   const declarations = new Declarations(new OwnJobs())
   const retry = { backoffMinMs: 10, attemptsMax: 3 }
   const options = { overlap: 'buffer-one', ...retry, handlerTimeoutMs: 5 } as const
-  void declarations.add({ name: 'j', schedule: '@daily', data: { a: 1 }, ...options })
-  expect(declarations.digestOf('j')).toBe('rTRbKCfxSZ6Y')
+  const job = { name: 'j', schedule: '@daily', catchUp: 'one', data: { a: 1 } } as const
+  void declarations.add({ ...job, ...options })
+  expect(declarations.digestOf('j')).toBe('oDndFeAsSouW')
 })

@@ -4,11 +4,14 @@
  * A record has `timeoutMs` for `handlerTimeoutMs`, an object `retry` for the retry options, and the
  * values of `overlap` and `recover` in camel case. Fields keep their order in both directions,
  * because records are compared as text.
+ *
+ * The default of `catchUp` is stored as {@link DEFAULT_CATCH_UP}. A schedule that is stored without
+ * a policy has `skip`.
  */
 
 import { json } from '../../../client/index.js'
 import { hideOldSecrets, markHidden } from '../../core/stored-secrets.js'
-import { type CronJob, DEFAULTS, type JobRecord } from './job.js'
+import { type CronJob, DEFAULTS, hasDefaultCatchUp, type JobRecord } from './job.js'
 import type { OpenRunRecord } from './records.js'
 
 type Fields = Record<string, unknown>
@@ -23,6 +26,8 @@ const STORED_VALUES = new Map<unknown, string>([
 ])
 const OPTION_VALUES = new Map<unknown, unknown>([...STORED_VALUES].map(([a, b]) => [b, a]))
 const RETRY_OPTIONS = new Set(['attemptsMax', 'backoffMinMs', 'backoffMaxMs'])
+/** Nodes of 0.6 ignore this `graceMs`, and run the ticks that are at most a minute late. */
+const DEFAULT_CATCH_UP = { catchUp: 'all', windowMs: 60_000, graceMs: 86_400_000 }
 
 const fieldsCodec = json<Fields>()
 
@@ -31,11 +36,15 @@ export const jobCodec = {
   encode: (job: JobRecord): string => JSON.stringify(toStoredJob(job)),
   decode(value: Uint8Array): JobRecord {
     const job: Fields = {}
-    for (const [name, field] of Object.entries(fieldsCodec.decode(value))) {
+    const stored = fieldsCodec.decode(value)
+    const isDefault = Object.entries(DEFAULT_CATCH_UP).every(([name, one]) => stored[name] === one)
+    for (const [name, field] of Object.entries(stored)) {
+      if (isDefault && Object.hasOwn(DEFAULT_CATCH_UP, name)) continue
       if (name === 'retry') Object.assign(job, toRetryOptions(field as Fields))
       else if (name === 'timeoutMs') job['handlerTimeoutMs'] = field
       else job[name] = isSpelled(name) ? (OPTION_VALUES.get(field) ?? field) : field
     }
+    if (!isDefault && hasDefaultCatchUp(job as unknown as JobRecord)) job['catchUp'] = 'skip'
     return job as unknown as JobRecord
   },
 }
@@ -69,13 +78,13 @@ function toStoredJob(job: CronJob): Fields {
     else if (name === 'handlerTimeoutMs') stored['timeoutMs'] = field
     else stored[name] = isSpelled(name) ? (STORED_VALUES.get(field) ?? field) : field
   }
-  return stored
+  return hasDefaultCatchUp(job) ? Object.assign(stored, DEFAULT_CATCH_UP) : stored
 }
 
 function toRetryOptions({ attempts, minMs, maxMs }: Fields): Fields {
   const options = { attemptsMax: attempts, backoffMinMs: minMs, backoffMaxMs: maxMs }
   const given = Object.entries(options).filter(([, value]) => value !== undefined)
-  // An empty `retry` repeats a run without a limit, as a backoff without `attemptsMax` does.
+  // An empty `retry` repeats a run without a limit, as a stored backoff without `attemptsMax` does.
   return given.length > 0 ? Object.fromEntries(given) : { backoffMinMs: DEFAULTS.backoffMinMs }
 }
 

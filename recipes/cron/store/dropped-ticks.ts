@@ -10,7 +10,7 @@ export const DROP_CAUSES = {
   late: {
     outcome: 'missed',
     reason: 'no instance could start it in time',
-    remedy: "To run a late tick, set catchUp: 'one', or raise windowMs.",
+    remedy: 'Trigger the job. Its options catchUp and windowMs say how late a tick may run.',
   },
   paused: {
     outcome: 'missed',

@@ -118,18 +118,19 @@ export interface CronJob {
    * A handler can therefore put its own job again: with a new `runAtMs`, or with `runInMs` and
    * `removeWhenDone`.
    *
-   * With `skip` and `catchUp: 'all'`, ticks that were due before the active run began wait instead.
+   * With `skip`, ticks that were due before the active run began wait instead, if `catchUp` is `all`
+   * or the default. A run from `trigger` waits unless this option is set.
    * The limits of `buffer-one`, `buffer-all` and `allow` skip only scheduled ticks, and no run from
    * `trigger` or `backfill`. A run is active until its end is stored, so an outage can make it
    * overlap later ticks.
    */
   readonly overlap?: OverlapOption
   /**
-   * Which late ticks still run: `skip`, `one` or `all`. Default: `skip` for `put`, and for
-   * `app.schedule` all ticks that are at most a minute late.
+   * Which late ticks still run: `skip`, `one` or `all`. Default: all ticks that are at most a minute
+   * late, or else the latest one, up to a day late.
    *
-   * `app.schedule` also uses `skip` if you pass `graceMs` or `windowMs`. Without this option, a job
-   * with `runAtMs` or `runInMs` runs however late it is.
+   * `graceMs` alone means `skip`, and `windowMs` alone means `one`. Without this option, a job with
+   * `runAtMs` or `runInMs` runs however late it is. Nodes of 0.6 apply only the default's first half.
    */
   readonly catchUp?: CatchUp
   /** How late a tick may run with `catchUp: 'skip'`, in milliseconds. Default: 60,000. */
@@ -149,7 +150,7 @@ export interface CronJob {
   readonly recover?: 'mark-lost' | 'rerun'
   /**
    * Maximum number of attempts per run, from 1 to 1000. Default: 1, so a failed run is not retried;
-   * no limit if `backoffMinMs` or `backoffMaxMs` is set.
+   * 5 if `backoffMinMs` or `backoffMaxMs` is set.
    */
   readonly attemptsMax?: number
   /**
@@ -236,7 +237,6 @@ const DAY_MS = 86_400_000
 export const DEFAULTS = {
   nodes: 1,
   overlap: 'skip',
-  catchUp: 'skip',
   graceMs: 60_000,
   windowMs: DAY_MS,
   catchUpMax: 100,
@@ -248,7 +248,25 @@ export const DEFAULTS = {
   historyAgeMs: 7 * DAY_MS,
 } as const satisfies Partial<CronJob>
 
-/** Returns the maximum number of attempts per run, which is infinite with only a backoff. */
+/** Attempts per run of a job that sets only a backoff, as in a queue. */
+const BACKOFF_ATTEMPTS = 5
+
+/** Adds the options that a job's other options imply. They are stored, so every release obeys them. */
+export function withImpliedOptions(job: CronJob): CronJob {
+  const hasOnlyWindow = job.windowMs !== undefined && hasDefaultCatchUp(job)
+  return {
+    ...job,
+    ...(hasOnlyWindow && { catchUp: 'one' }),
+    ...(!Number.isFinite(getAttemptsMax(job)) && { attemptsMax: BACKOFF_ATTEMPTS }),
+  }
+}
+
+/** Whether a job has a schedule, and leaves its late ticks to the default of `catchUp`. */
+export function hasDefaultCatchUp({ schedule, catchUp, graceMs }: CronJob): boolean {
+  return schedule !== undefined && (catchUp ?? graceMs) === undefined
+}
+
+/** Returns the maximum number of attempts per run. Up to 0.6, a backoff was stored without one. */
 export function getAttemptsMax({ attemptsMax, backoffMinMs, backoffMaxMs }: CronJob): number {
   const hasBackoff = (backoffMinMs ?? backoffMaxMs) !== undefined
   return attemptsMax ?? (hasBackoff ? Number.POSITIVE_INFINITY : 1)

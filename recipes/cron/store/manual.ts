@@ -27,7 +27,7 @@ import { compareFence, settlePut } from './unanswered-put.js'
 
 /** Options for `Cron.trigger` and `Cron.backfill`. */
 export interface TriggerOptions extends RequestOptions {
-  /** What to do if a run is active. Default: the job's policy; `buffer-all` for a backfill. */
+  /** What to do if a run is active. Default: wait, unless the job of a trigger sets `overlap`. */
   readonly overlap?: OverlapOption
   /** Passed to the handler instead of the job's data. Must be representable in JSON. */
   readonly data?: unknown
@@ -138,7 +138,7 @@ function createWaitingRun(
     readonly cause: RunCause
   },
 ): OpenRunRecord {
-  const overlap = job.value.overlap ?? DEFAULTS.overlap
+  const overlap = job.value.overlap ?? 'buffer-all'
   return { ...lane, ...fields, overlap, phase: 'waiting', attempt: 1, losses: 0 }
 }
 

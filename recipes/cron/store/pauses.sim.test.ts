@@ -63,13 +63,12 @@ test.each([
   }
 })
 
-test.each(['pause', 'resume'] as const)('%s({ job: undefined }) warns once', async (method) => {
+test.each(['pause', 'resume'] as const)('%s({ job: undefined }) is refused', async (method) => {
   const cron = sim.createUnheardCron('admin')
   const options: object = { job: undefined }
-  await sim.settle(cron.pause())
-  for (const _ of [1, 2]) await sim.settle(cron[method](options))
-  expect(await pausedJobs()).toHaveLength(method === 'pause' ? 2 : 0)
-  expect(sim.logged).toEqual([expect.stringMatching(`job: undefined.*${method}d the whole group`)])
+  if (method === 'resume') await sim.settle(cron.pause())
+  await expect(sim.settle(cron[method](options))).rejects.toThrow(/job: undefined.*leave out/)
+  expect(await pausedJobs()).toHaveLength(method === 'resume' ? 2 : 0)
 })
 
 test.each([false, true])(

@@ -1,6 +1,7 @@
 /** Which tick runs, with jitter and after an outage of all nodes. */
 
 import { describe, expect, test } from '@jest/globals'
+import fc from '../../../test/support/fast-check.js'
 import type { CronJob } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
 import type { IndexedJob } from '../store/live-index.js'
@@ -62,6 +63,30 @@ describe('with jitter', () => {
     expect(Math.max(...late(HOUR_MS))).toBeGreaterThan(450_000)
     expect(Math.max(...late(HOUR_MS))).toBeLessThan(600_000)
   })
+})
+
+test('by default, the ticks of the last minute run, or else the latest of the last day', () => {
+  const seconds = fc.oneof(fc.integer({ min: 1, max: 200 }), fc.integer({ min: 1, max: 300_000 }))
+  fc.assert(
+    fc.property(seconds, seconds, (everySeconds, downSeconds) => {
+      const job = indexed({ schedule: `@every ${everySeconds}s` })
+      const wallMs = BEGIN_MS + 1_000 * downSeconds
+      const due: number[] = []
+      for (
+        let ms = job.ticks.previous(wallMs + 1)!;
+        ms > BEGIN_MS && due.length < 70;
+        ms -= 1_000 * everySeconds
+      )
+        due.unshift(ms)
+      const recent = due.filter((ms) => wallMs - ms <= 60_000)
+      const latest = due.slice(-1).filter((ms) => wallMs - ms <= DAY_MS)
+      const started: number[] = []
+      let next = checkMissedTicks(job, BEGIN_MS, wallMs)
+      for (; typeof next !== 'number'; next = checkMissedTicks(job, next.upToMs, wallMs))
+        if (next.tickMs !== undefined) started.push(next.tickMs)
+      expect(started).toEqual(recent.length > 0 ? recent : latest)
+    }),
+  )
 })
 
 describe('a job that runs once', () => {

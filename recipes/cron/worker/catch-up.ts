@@ -10,12 +10,13 @@
  * - `one`: the latest tick, if it is at most `windowMs` late.
  * - `all`: the ticks that are at most `windowMs` late, oldest first, but only the latest
  *   `catchUpMax`.
+ * - the default: as `all` for the ticks that are at most a minute late, or else as `one`.
  *
  * All other due ticks are missed, and never run.
  */
 
 import { type DroppedTicks, summarizeTicks } from '../store/dropped-ticks.js'
-import { DEFAULTS } from '../store/job.js'
+import { DEFAULTS, hasDefaultCatchUp } from '../store/job.js'
 import type { IndexedJob } from '../store/live-index.js'
 import { computeStartMs, type Ticks } from '../store/ticks.js'
 
@@ -49,13 +50,14 @@ export function checkMissedTicks(
       ? Number.POSITIVE_INFINITY
       : computeStartMs(job.value, job.ticks, next)
   }
-  const { catchUp = DEFAULTS.catchUp, catchUpMax } = job.value
+  const { catchUp, catchUpMax } = job.value
+  const isDefault = hasDefaultCatchUp(job.value)
   const oldestMs = wallMs - latenessMaxMs(job)
   // Jitter delays the start but does not make a tick late.
   const isInTime = computeStartMs(job.value, job.ticks, newest) >= oldestMs
   let tickMs = isInTime ? newest : undefined
-  if (isInTime && catchUp === 'all') {
-    const afterMs = Math.max(fromMs, oldestMs - 1)
+  if (isInTime && (isDefault || catchUp === 'all')) {
+    const afterMs = Math.max(fromMs, (isDefault ? wallMs - DEFAULTS.graceMs : oldestMs) - 1)
     tickMs = findOldestTick(job.ticks, newest, afterMs, catchUpMax ?? DEFAULTS.catchUpMax)
   }
   const dropped = summarizeTicks(job.ticks, fromMs, tickMs ?? newest + 1, 'late')
@@ -66,7 +68,7 @@ export function checkMissedTicks(
 function latenessMaxMs({ value }: IndexedJob): number {
   const { catchUp, graceMs = DEFAULTS.graceMs, windowMs = DEFAULTS.windowMs, runAtMs } = value
   if (catchUp === undefined && runAtMs !== undefined) return Number.POSITIVE_INFINITY
-  return (catchUp ?? DEFAULTS.catchUp) === 'skip' ? graceMs : windowMs
+  return catchUp === 'one' || catchUp === 'all' || hasDefaultCatchUp(value) ? windowMs : graceMs
 }
 
 /** Returns the newest tick after `fromMs` whose start time, including jitter, has passed. */

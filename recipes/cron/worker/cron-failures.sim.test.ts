@@ -128,9 +128,9 @@ describe('if the wall clocks', () => {
     )
   })
 
-  test('move forward, the ticks in between are missed, which is reported', async () => {
+  test('move forward, the ticks that are over a minute late are missed, which is reported', async () => {
     const { nodes } = await startNodes()
-    for (const { worker } of nodes) worker.clock.stepWall(30_000)
+    for (const { worker } of nodes) worker.clock.stepWall(90_000)
     await sim.run(10_000)
     expect(gap()).toBeGreaterThanOrEqual(30)
     const missed = nodes.flatMap(({ reported }) => reported.filter(({ name }) => name === 'missed'))

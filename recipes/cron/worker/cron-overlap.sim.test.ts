@@ -101,7 +101,7 @@ describe('if no node ran some ticks in time', () => {
       .reduce((sum, { event }) => sum + (event as { count: number }).count, 0)
 
   test('`skip` runs only the latest one', async () => {
-    expect(await startLate({})).toHaveLength(1)
+    expect(await startLate({ catchUp: 'skip' })).toHaveLength(1)
     expect(missed()).toBe(5)
   })
 

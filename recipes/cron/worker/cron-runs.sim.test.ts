@@ -343,7 +343,7 @@ describe('if the response is lost', () => {
 
   test('to the transaction that records missed ticks, they are reported once', async () => {
     const a = sim.createNode('a', { work: 0 })
-    await sim.put(a, { name: 'work', schedule: '*/10 * * * * *' })
+    await sim.put(a, { name: 'work', schedule: '*/10 * * * * *', catchUp: 'skip' })
     await sim.run(60_000)
     void a.worker.injectFault('Txn', 'answerLost')
     await sim.settle(a.cron.start())

@@ -170,7 +170,7 @@ describe('without a listener', () => {
 
   test('missed ticks are logged', async () => {
     const cron = sim.createUnheardCron('a').handle('work', () => {})
-    await sim.settle(cron.put({ name: 'work', schedule: '*/10 * * * * *' }))
+    await sim.settle(cron.put({ name: 'work', schedule: '*/10 * * * * *', catchUp: 'skip' }))
     await sim.run(60_000)
     await sim.settle(cron.start())
     await sim.run(2_000)

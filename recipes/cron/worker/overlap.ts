@@ -5,7 +5,7 @@
  * crashes, the run counts as active for at most the lease's TTL.
  */
 
-import { DEFAULTS, type JobRecord, type OverlapOption } from '../store/job.js'
+import { DEFAULTS, hasDefaultCatchUp, type JobRecord, type OverlapOption } from '../store/job.js'
 import type { LaneView } from './step.js'
 
 /**
@@ -47,7 +47,7 @@ export function chooseActionWhileFull({ job, openRuns }: LaneView): OverlapActio
 
 /** Returns what to do with a tick in a lane that has an active run. */
 export function chooseOverlapAction(view: LaneView, tickMs: number): OverlapAction {
-  const { catchUp } = view.job.value
+  const runsSeveral = view.job.value.catchUp === 'all' || hasDefaultCatchUp(view.job.value)
   const waiting = view.openRuns.filter(({ value }) => value.phase === 'waiting').length
   switch (getTickOverlap(view.job.value)) {
     case 'allow':
@@ -61,9 +61,8 @@ export function chooseOverlapAction(view: LaneView, tickMs: number): OverlapActi
     case 'terminate-other':
       return 'terminate'
     default:
-      // With `catchUp: 'all'`, ticks that were due before the active run started run after it, one
-      // at a time.
-      return catchUp === 'all' && tickMs <= findLatestStartMs(view) ? 'later' : 'skip'
+      // Late ticks that were due before the active run started run after it, one at a time.
+      return runsSeveral && tickMs <= findLatestStartMs(view) ? 'later' : 'skip'
   }
 }
 

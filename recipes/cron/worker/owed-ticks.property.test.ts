@@ -51,13 +51,18 @@ const secondLists = fc.array(
 /** The implementation, with a store of three records. */
 class Implementation {
   readonly started: number[] = []
+  readonly #policy: Partial<CronJob>
   #revision = 1
   #job: StoredRecord<JobRecord> | undefined
   #state: StoredRecord<LaneState> | undefined
   #pause: StoredRecord<StoredPause> | undefined
 
+  constructor(policy: Partial<CronJob>) {
+    this.#policy = policy
+  }
+
   put(times: Omit<CronJob, 'name'>, wallMs: number): void {
-    const value = createJobRecord({ name: 'work', catchUp: 'all', ...times }, wallMs, this.#job)
+    const value = createJobRecord({ name: 'work', ...this.#policy, ...times }, wallMs, this.#job)
     if (JSON.stringify(value) !== JSON.stringify(this.#job?.value)) this.#job = this.#store(value)
   }
 
@@ -147,31 +152,35 @@ const BOUND_BETWEEN_TICKS: [Omit<CronJob, 'name'>, Second[]] = [
   ],
 ]
 
-test('every due tick runs exactly once, and no other tick runs', () => {
-  fc.assert(
-    fc.property(times, secondLists, (first, seconds: Second[]) => {
-      const [implementation, model] = [new Implementation(), new Model()]
-      // Ticks are at whole seconds, so the changes fall between them.
-      let atMs = BEGIN_MS + 5_500
-      const put = (job: Omit<CronJob, 'name'>) => {
-        implementation.put(job, atMs)
-        model.put(job, atMs)
-      }
-      put(first)
-      for (const { put: next, pause, hasNodes } of seconds) {
-        if (next !== undefined) put(next)
-        if (pause !== undefined) {
-          implementation.pause(pause, atMs + 100)
-          model.pause(pause)
+// A run is shorter than a minute, in which the default also runs every tick.
+test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
+  'with %j, every due tick runs exactly once, and no other tick runs',
+  (policy) => {
+    fc.assert(
+      fc.property(times, secondLists, (first, seconds: Second[]) => {
+        const [implementation, model] = [new Implementation(policy), new Model()]
+        // Ticks are at whole seconds, so the changes fall between them.
+        let atMs = BEGIN_MS + 5_500
+        const put = (job: Omit<CronJob, 'name'>) => {
+          implementation.put(job, atMs)
+          model.put(job, atMs)
         }
-        model.tick(atMs + 500)
-        atMs += 1_000
-        if (!hasNodes) continue
-        implementation.work(atMs - 500)
-        model.work()
-        expect(implementation.started).toEqual(model.started)
-      }
-    }),
-    { numRuns: 1_000, examples: [BOUND_BETWEEN_TICKS] },
-  )
-})
+        put(first)
+        for (const { put: next, pause, hasNodes } of seconds) {
+          if (next !== undefined) put(next)
+          if (pause !== undefined) {
+            implementation.pause(pause, atMs + 100)
+            model.pause(pause)
+          }
+          model.tick(atMs + 500)
+          atMs += 1_000
+          if (!hasNodes) continue
+          implementation.work(atMs - 500)
+          model.work()
+          expect(implementation.started).toEqual(model.started)
+        }
+      }),
+      { numRuns: 500, examples: [BOUND_BETWEEN_TICKS] },
+    )
+  },
+)

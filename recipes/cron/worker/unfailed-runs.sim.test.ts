@@ -122,7 +122,7 @@ test('a run whose job is removed during the claim leaves no key behind', async (
 
 test('a triggered run that is skipped is reported', async () => {
   const a = await sim.startNode('a', { work: 5_000 })
-  await sim.put(a, { name: 'work' })
+  await sim.put(a, { name: 'work', overlap: 'skip' })
   for (let i = 0; i < 2; i++) await sim.settle(a.cron.trigger('work'))
   await sim.run(1_000)
   expect(sim.eventsOf(a, 'skipped')).toMatchObject([{ job: 'work' }])

@@ -41,7 +41,7 @@ function listExpected(state: JobState, effect: JobEffect): string[] {
   const isOwed = state === 'due' || state === 'retrying' || effect === 'release'
   const runsTick = isOwed && effect !== 'delete' && effect !== 'hold'
   return [
-    ...(effect === 'run' || effect === 'wait' ? ['asked'] : []),
+    ...(['run', 'overlap', 'wait'].includes(effect) ? ['asked'] : []),
     ...(runsTick ? [effect === 'store' ? 'new' : 'old'] : []),
   ]
 }

@@ -1,11 +1,13 @@
 /** The last release and this version run their jobs together. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import type { Coordinator, Cron, RunContext } from '../../../recipes/index.js'
+import { promiseWithResolvers } from '../../../client/internal.js'
+import { type Coordinator, Cron, type RunContext } from '../../../recipes/index.js'
+import { cleanups } from '../../support/cleanups.js'
 import { sampleCases } from '../../support/depth.js'
 import { ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { DEPLOYS, getServer, startMember, startService } from '../versions.js'
+import { DEPLOYS, getServer, importRecipes, startMember, startService } from '../versions.js'
 
 const LEAP_DAY = '0 3 29 2 *'
 
@@ -89,6 +91,52 @@ describeReleased('the jobs of a service', () => {
         await waitForTicks()
       }
       expect(ticks).toEqual([...new Set(ticks)])
+    })
+
+    test('keep their stored policy for late ticks until they are put again', async () => {
+      const [first, second] = await startBoth()
+      const open = async (version: typeof from, { client }: Coordinator) => {
+        const cron = new (await importRecipes(version)).Cron(client, 'late')
+        cleanups.push(() => cron.close())
+        return cron
+      }
+      const [writer, node] = [await open(from, first), await open(to, second)]
+      const ran: string[] = []
+      const schedule = `@at ${new Date(Date.now() - 300_000).toISOString()}`
+      for (const name of ['kept', 'again']) {
+        await writer.put({ name, schedule, handler: 'work' })
+        // As if the job had been put before five minutes of downtime.
+        const key = `cron/late/jobs/${name}`
+        const stored = (await first.client.kv.get(key))!.json<object>()
+        await first.client.kv.put(key, JSON.stringify({ ...stored, sinceMs: 1 }))
+      }
+      await node.put({ name: 'again', schedule, handler: 'work' })
+      // Either version takes what it lists.
+      for (const { job } of await node.jobs()) await node.put(job)
+      let handled = 0
+      node.on('missed', () => handled++).on('finished', () => handled++)
+      await node.handle('work', ({ job }) => ran.push(job)).start()
+      await waitFor('both ticks', () => handled === 2)
+      expect(ran).toEqual(to === 'today' ? ['again'] : [])
+    })
+
+    test('obey the defaults of this version for triggers and attempts on either version', async () => {
+      const apps = await startBoth()
+      const [today, old] = to === 'today' ? [apps[1], apps[0]] : apps
+      const cron = new Cron(today.client, 'defaults')
+      const node = new (await importRecipes(from)).Cron(
+        from === 'today' ? today.client : old.client,
+        'defaults',
+      )
+      cleanups.push(() => node.close())
+      await cron.put({ name: 'report', backoffMaxMs: 1 })
+      const requested = promiseWithResolvers<void>()
+      node.handle('report', () => requested.promise.then(() => Promise.reject('no ink')))
+      await node.start()
+      for (const data of [1, 2]) await cron.trigger('report', { data })
+      requested.resolve()
+      await waitForRuns(cron, 'report', 2)
+      expect((await cron.history('report')).map(({ attempt }) => attempt)).toEqual([5, 5])
     })
 
     test('run on the other version when they are triggered', async () => {

@@ -28,7 +28,11 @@ describeReleased('the Coordinator of 0.2', () => {
     const cluster = await ProcessCluster.start(1, { server })
     cleanups.push(() => cluster.stop())
     const declare = (app: Coordinator) =>
-      app.schedule('report', '0 3 29 2 *', () => {}, { timeZone: 'Europe/Berlin', data: [1] })
+      app.schedule('report', '0 3 29 2 *', () => {}, {
+        catchUp: 'one',
+        timeZone: 'Europe/Berlin',
+        data: [1],
+      })
     const [old, app] = [await open('old', cluster), await open('new', cluster)]
     const oldCron = await declare(old)
     await oldCron.trigger('report')

@@ -36,8 +36,8 @@ describeReleased('the jobs of a service', () => {
       }
       const names = Object.keys(jobs)
       const declare = async (app: Coordinator) => {
-        const calls = Object.entries(jobs).map(([name, job]) =>
-          app.schedule(name, LEAP_DAY, ...job),
+        const calls = Object.entries(jobs).map(([name, [handler, options]]) =>
+          app.schedule(name, LEAP_DAY, handler, { catchUp: 'one', ...options }),
         )
         return (await Promise.all(calls))[0]!
       }
@@ -83,7 +83,9 @@ describeReleased('the jobs of a service', () => {
       const inspector = await inspect(from, first)
       await first.queue('mails').pause({ durationMs: HOUR_MS })
       const cron = await declare(first)
-      await first.schedule('slow', '@every 100ms', ({ signal }) => waitForAbort(signal))
+      await first.schedule('slow', '@every 100ms', ({ signal }) => waitForAbort(signal), {
+        catchUp: 'skip',
+      })
       await waitFor('a skipped tick', async () => (await inspector.runs('slow')).dropped.length > 0)
       await waitFor('the first run', async () => (await cron.history('index')).length > 0)
       await cron.pause({ job: 'slow' })

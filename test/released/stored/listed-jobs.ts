@@ -1,5 +1,6 @@
 /** Makes the results of `Cron.jobs` comparable between releases. */
 
+import { hasDefaultCatchUp } from '../../../recipes/cron/store/job.js'
 import type { Cron, JobInfo } from '../../../recipes/index.js'
 
 /** The fields of a stored job, which earlier releases list as they are. */
@@ -18,6 +19,8 @@ export async function listJobs(cron: Cron): Promise<JobInfo[]> {
     const { sinceMs: _ms, times: _times, declaration: _digests, timeoutMs, retry, ...rest } = listed
     const limit = timeoutMs !== undefined && { handlerTimeoutMs: timeoutMs }
     const retries = retry && { attemptsMax: retry.attempts, backoffMinMs: retry.minMs }
-    return { ...info, job: { ...rest, ...limit, ...retries } }
+    const isStored = listed.sinceMs !== undefined
+    const policy = isStored && hasDefaultCatchUp(rest) && ({ catchUp: 'skip' } as const)
+    return { ...info, job: { ...rest, ...policy, ...limit, ...retries } }
   })
 }

@@ -24,7 +24,7 @@ const SCHEDULES = [
   '0 0 0 1 1 *',
   '0 0 0 1 1 *',
 ]
-const CATCH_UPS = ['skip', 'one', 'all'] as const
+const CATCH_UPS = [{ catchUp: 'skip' }, { catchUp: 'one' }, { catchUp: 'all' }, {}] as const
 const NODE_COUNTS = [1, 1, 5]
 const RUN_MS_MAX = 1_500
 /** Interval at which a handler checks that it still holds its run, in milliseconds. */
@@ -70,7 +70,7 @@ class CronNodes implements Workload {
     return {
       name,
       schedule: random.pick(SCHEDULES),
-      catchUp: random.pick(CATCH_UPS),
+      ...random.pick(CATCH_UPS),
       data: { putMs },
       ...(random.chance(0.2) && { endMs: bound() }),
       ...(random.chance(0.1) && { startMs: bound() - 2 * TIMES_MS_MAX }),
