@@ -65,20 +65,34 @@ export class ItemFailedError extends ConclaveError {
 }
 recognizeCopies({ ItemFailedError, QueueFullError, UnrecoverableError })
 
-/** A call would move an unfinished item into another group. Users see a plain `ConclaveError`. */
-export class GroupConflictError extends ConclaveError {
+/** An existing item refuses a call for its id. Users see a plain `ConclaveError`. */
+export class IdConflictError extends ConclaveError {
   readonly id: string
 
-  constructor(queue: string, id: string, group: string, isCancelled: boolean) {
-    const remedy = isCancelled
-      ? 'It is cancelled, but its handler still runs. Try again when that has ended, or use another id.'
-      : 'Remove it first.'
-    super(
-      'invalid-argument',
-      `The item ${id} in the queue '${queue}' is not in the group ${describeValue(group)}, and cannot move there. ${remedy}`,
-    )
+  constructor(code: 'invalid-argument' | 'failed-precondition', id: string, text: string) {
+    super(code, text)
     this.id = id
   }
+}
+
+/** Creates the error for a call that would move an unfinished item into another group. */
+export function createGroupConflict(
+  queue: string,
+  id: string,
+  group: string,
+  isCancelled: boolean,
+): IdConflictError {
+  const remedy = isCancelled
+    ? 'It is cancelled, but its handler still runs. Try again when that has ended, or use another id.'
+    : 'Remove it first.'
+  const text = `The item ${id} in the queue '${queue}' is not in the group ${describeValue(group)}, and cannot move there. ${remedy}`
+  return new IdConflictError('invalid-argument', id, text)
+}
+
+/** Creates the error for an enqueue with the id of a dead letter that holds its group. */
+export function createHoldingError(queue: string, id: string): IdConflictError {
+  const text = `The item ${id} was not enqueued, because a dead letter of the queue '${queue}' has its id and holds its group. Requeue or purge that letter, or correct it with upsert().`
+  return new IdConflictError('failed-precondition', id, text)
 }
 
 /** Whether this is an {@link UnrecoverableError}, possibly from another copy of the package. */

@@ -38,7 +38,8 @@ export interface QueueOptions<Out = unknown, In = Out>
    * How long an id is remembered after its enqueue, in seconds. It can last twice as long. With 0,
    * an id is free as soon as its item is done. Default: 60.
    *
-   * It must be 0, or an integer from 10 to 86,400. It also limits how long an enqueue is retried.
+   * It must be 0, or an integer from 10 to 86,400. It also limits how long an enqueue is retried,
+   * and for how long a dead letter makes its id a duplicate.
    */
   readonly dedupSeconds?: number
   /**

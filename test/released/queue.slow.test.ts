@@ -63,6 +63,17 @@ describeReleased('a queue', () => {
   }
 
   const releases = byDepth<Release[]>(['0.2', '0.6'], listReleases('0.1-first'))
+  test.each(releases)('revives a dead letter of %s for an enqueue', async (release) => {
+    const name = `letter-${release}`
+    const earlier = await openReleased(release, name, { attemptsMax: 1 })
+    await earlier.enqueue('bad', { id: 'x' })
+    await (await earlier.receive()).nack()
+    await earlier.close()
+    await using queue = new Queue<string>(client, name, { ttlSeconds: 60, dedupSeconds: 0 })
+    await queue.enqueue('good', { id: 'x' })
+    expect([await take(queue, 1), await queue.dead.count()]).toEqual([['good'], 0])
+  })
+
   test.each(releases)('that %s has filled is whole and in order', async (release) => {
     const worker = await openReleased(release, release, { attemptsMax: 1 })
     const earlier = await openReleased(release, release)

@@ -11,14 +11,15 @@ import type { Located } from './locate.js'
 /**
  * - `grouped`: the item waits for its group.
  * - `cancelling`: it is cancelled, but its handler still runs.
- * - `holding`: a dead letter that holds its group.
+ * - `failed`: a dead letter that is younger than `dedupSeconds`.
+ * - `holding`: an older one that holds its group.
  * - `kept`: it has ended, its id is remembered, and its outcome is stored.
  * - `remembered`: the same without an outcome.
  * - `free`: the id is not in use. The outcome of an earlier item may still be stored.
  */
 export type ItemState =
   | ('grouped' | 'delayed' | 'ready' | 'claimed' | 'cancelling')
-  | ('dead' | 'holding' | 'kept' | 'remembered' | 'free')
+  | ('failed' | 'dead' | 'holding' | 'kept' | 'remembered' | 'free')
 
 /** `update` stands for `replace` and `changeDelay`. */
 export type ItemCall =
@@ -33,8 +34,11 @@ export type ItemCall =
  * - `abort`: the handler's signal aborts, the item never runs again, and its id is free.
  * - `delete`: the item or letter is gone, and its id is free.
  * - `await`: the call gets the outcome of this item.
+ * - `refuse`: the call fails.
  */
-export type ItemAction = 'add' | 'overwrite' | 'edit' | 'revive' | 'abort' | 'delete' | 'await'
+export type ItemAction =
+  | ('add' | 'overwrite' | 'edit' | 'revive')
+  | ('abort' | 'delete' | 'await' | 'refuse')
 
 /** A call that a row omits changes nothing, and returns false or reports a duplicate. */
 type Row = Readonly<Partial<Record<ItemCall, ItemAction>>>
@@ -49,7 +53,6 @@ const WAITING: Row = {
 }
 
 const LETTER: Row = {
-  run: 'await',
   upsert: 'revive',
   remove: 'delete',
   'dead.requeue': 'revive',
@@ -63,24 +66,38 @@ export const CALL_TABLE: Readonly<Record<ItemState, Row>> = {
   ready: WAITING,
   claimed: { run: 'await', upsert: 'overwrite', cancel: 'abort' },
   cancelling: { enqueue: 'overwrite', run: 'overwrite', upsert: 'overwrite', cancel: 'abort' },
-  dead: LETTER,
-  holding: LETTER,
+  failed: { ...LETTER, run: 'await' },
+  dead: { ...LETTER, enqueue: 'revive', run: 'revive' },
+  holding: { ...LETTER, enqueue: 'refuse', run: 'refuse' },
   kept: { run: 'await', upsert: 'add' },
   // `run` refuses instead if the item had a result that has expired; see ../manage/results.ts.
   remembered: { run: 'add', upsert: 'add' },
   free: { enqueue: 'add', run: 'add', upsert: 'add' },
 }
 
-/** Returns the state of an id. Only `run` reads outcomes, so `kept` appears as `remembered`. */
-export function getItemState({ item, holder, dead, seen }: Located): ItemState {
+/**
+ * Returns the state of an id. Only `run` reads outcomes, so `kept` appears as `remembered`.
+ *
+ * @param recentMs a letter that died after this time is `failed`. Only `enqueue` and `run` need it.
+ */
+export function getItemState(
+  { item, holder, dead, seen }: Located,
+  recentMs = Number.POSITIVE_INFINITY,
+): ItemState {
   if (item?.record.isCancelled) return holder ? 'cancelling' : 'free'
   if (item && holder) return 'claimed'
   if (item) return item.folder === 'group' ? 'grouped' : item.record.delayMs ? 'delayed' : 'ready'
-  if (dead) return parseDeadRecord(dead)?.terms?.holdsGroup ? 'holding' : 'dead'
-  return seen ? 'remembered' : 'free'
+  if (!dead) return seen ? 'remembered' : 'free'
+  const letter = parseDeadRecord(dead)
+  if (letter && letter.diedMs > recentMs) return 'failed'
+  return letter?.terms?.holdsGroup ? 'holding' : 'dead'
 }
 
 /** Returns what a call does with an id; undefined if it changes nothing. */
-export function findAction(call: ItemCall, found: Located): ItemAction | undefined {
-  return CALL_TABLE[getItemState(found)][call]
+export function findAction(
+  call: ItemCall,
+  found: Located,
+  recentMs?: number,
+): ItemAction | undefined {
+  return CALL_TABLE[getItemState(found, recentMs)][call]
 }

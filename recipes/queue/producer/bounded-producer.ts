@@ -14,7 +14,7 @@ import { onAbort } from '../../core/retry/abort.js'
 import { SortedList } from '../../core/sorted-list.js'
 import { noteResponse } from '../../core/waiting/run-requests.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
-import { GroupConflictError, QueueFullError } from '../errors.js'
+import { IdConflictError, QueueFullError } from '../errors.js'
 import { listItemRanges } from '../lookup/locate.js'
 import { createDoubtError, isTooLarge } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
@@ -165,7 +165,7 @@ export class BoundedProducer {
         this.#callsMax = Math.ceil(batch.length / 2)
         return true
       }
-      if (error instanceof GroupConflictError)
+      if (error instanceof IdConflictError)
         batch = batch.filter(
           ({ items, state }) => state === 'sent' || items.some(({ id }) => id === error.id),
         )

@@ -37,9 +37,10 @@ export interface ItemOptions {
    * The id of the item, by which the queue drops duplicates. It has at most 256 bytes, and no `/`.
    * Default: a new unique id.
    *
-   * An item is not enqueued if one with the same id is in the queue, is a dead letter, or was
-   * enqueued less than `dedupSeconds` ago. Cancelling, removing or purging an item frees its id. A
-   * drop because of a dead letter is logged, at most once a minute for each queue.
+   * An item is not enqueued if one with the same id is in the queue, or was enqueued or became a
+   * dead letter less than `dedupSeconds` ago. It replaces an older dead letter, unless that holds its
+   * group. A letter's age is measured on the wall clocks of its consumer and this producer.
+   * Cancelling, removing or purging an item frees its id.
    */
   readonly id?: string
   /**

@@ -13,6 +13,8 @@ import { onServers } from './on-servers.js'
 
 const X = { id: 'x', group: 'g' }
 
+const LETTERS: readonly ItemState[] = ['failed', 'dead', 'holding']
+
 /** Each returns whether it has changed something, except for `run`. */
 const CALLS: Record<ItemCall, (queue: Queue<string>) => Promise<unknown>> = {
   enqueue: async (queue) => !(await queue.enqueueMany([{ value: 'new', ...X }]))[0]!.duplicate,
@@ -42,7 +44,11 @@ async function prepare(queue: Queue<string>, state: ItemState) {
   const item = await queue.receive()
   if (state === 'cancelling') await queue.cancel('x')
   if (state === 'grouped' || state === 'claimed' || state === 'cancelling') return item
-  await (state === 'dead' || state === 'holding' ? item.nack({ retry: false }) : finish(item))
+  await (LETTERS.includes(state) ? item.nack({ retry: false }) : finish(item))
+  if (state === 'dead' || state === 'holding') {
+    const [{ kv }, key] = [queue.client, `${queue.name}/dead/x`]
+    await kv.put(key, JSON.stringify({ ...JSON.parse((await kv.get(key))!.text()), diedMs: 0 }))
+  }
   while (ahead && (await queue.client.kv.get(`${queue.name}/at/x`))!.text().includes('/group/'));
   return undefined
 }
@@ -62,7 +68,7 @@ function listExpected(state: ItemState, call: ItemCall): string[] {
   const action = CALL_TABLE[state][call]
   const next = call === 'purge' ? [] : ['next']
   const value = call === 'dead.requeue' ? 'old' : 'new'
-  if (action === 'add' || (action === 'revive' && state === 'dead')) return [...next, value]
+  if (action === 'add' || (action === 'revive' && state !== 'holding')) return [...next, value]
   if (action === 'overwrite' || action === 'edit' || action === 'revive') return [value, ...next]
   const stays = ['grouped', 'delayed', 'ready'].includes(state) && action !== 'delete'
   return stays ? ['old', ...next] : next
@@ -78,7 +84,7 @@ onServers((server) =>
           `${state}-${call}`,
           CALL_TABLE[state][call],
         ]
-        const queue = new Queue<string>(client, name, { ttlSeconds: 60 })
+        const queue = new Queue<string>(client, name, { ttlSeconds: 60, dedupSeconds: 3_600 })
         const readRevision = async () => (await client.kv.getAll({ prefix: 'none' })).revision
         const claimed = await prepare(queue, state)
         const [from, watchCount] = [await readRevision(), client.metrics().watch.opened]
@@ -87,7 +93,9 @@ onServers((server) =>
         const calling = CALLS[call](queue).finally(() => {
           hasReturned = true
         })
-        if (call !== 'run') expect(await calling).toBe(action !== undefined)
+        if (call === 'enqueue' && action === 'refuse')
+          await expect(calling).rejects.toMatchObject({ code: 'failed-precondition' })
+        else if (call !== 'run') expect(await calling).toBe(action !== undefined)
         while (!hasReturned && client.metrics().watch.opened === watchCount) await readRevision()
 
         const revisions = Array.from(
@@ -98,12 +106,15 @@ onServers((server) =>
           await Promise.all(revisions.map((one) => describeId(client, name, one))),
         )
         const isSame =
-          !action || action === 'await' || (action === 'abort' && state === 'cancelling')
+          !action ||
+          action === 'await' ||
+          action === 'refuse' ||
+          (action === 'abort' && state === 'cancelling')
         expect(versions.size).toBe(isSame ? 1 : 2)
 
         if (claimed) await finish(claimed)
         expect(claimed?.signal.aborted ?? false).toBe(action === 'abort' || state === 'cancelling')
-        const wasLetter = state === 'dead' || state === 'holding'
+        const wasLetter = LETTERS.includes(state)
         expect(await queue.dead.purge('x')).toBe(wasLetter && isSame)
         await queue.changeDelay('x', 0)
         for (const value of listExpected(state, call)) {
@@ -112,9 +123,10 @@ onServers((server) =>
           await finish(item)
         }
         expect(await queue.length()).toBe(0)
+        const awaited = wasLetter ? 'item-failed' : 'old'
         if (call === 'run')
           expect(await calling).toBe(
-            action === 'add' || action === 'overwrite' ? 'new' : wasLetter ? 'item-failed' : 'old',
+            action === 'refuse' ? 'failed-precondition' : action === 'await' ? awaited : 'new',
           )
         if (action === 'delete' || action === 'abort') expect(await CALLS.enqueue(queue)).toBe(true)
         await queue.close()

@@ -79,6 +79,9 @@ export class QueueModel {
 
   enqueue(fresh: Fresh, keepsResult = false): string {
     const item = this.find(fresh.id)
+    // In a plan, a letter gets as old as `dedupSeconds` only if that is 0.
+    if (item?.isDead && !this.#settings.remembersIds)
+      return item.holds ? 'failed-precondition' : this.upsert(fresh, keepsResult)
     const isFree = item ? item.claim?.ending === 'cancelled' : !this.remembered[fresh.id]
     return isFree ? this.upsert(fresh, keepsResult) : 'duplicate'
   }
@@ -156,7 +159,7 @@ export class QueueModel {
   wait(fresh: Fresh, isResult: boolean): void {
     const said = isResult ? 'added' : this.enqueue(fresh, true)
     const waiter: Waiter = { id: fresh.id, unsent: said === 'duplicate' ? fresh : undefined }
-    if (said === 'invalid-argument') waiter.outcome = said
+    if (said !== 'added' && said !== 'duplicate') waiter.outcome = said
     this.waiters[fresh.value] = waiter
   }
 
