@@ -139,13 +139,13 @@ export {
   RendezvousOrder,
   rendezvous,
 } from './membership/rendezvous-order.js'
-export type { Retention as TopicRetention } from './pubsub/publisher.js'
 export {
   type SubscribeOptions,
   Topic,
   TopicCursor,
   type TopicOptions,
 } from './pubsub/pubsub.js'
+export type { Retention as TopicRetention } from './pubsub/retention.js'
 export { type MissedMessages, TopicMessage } from './pubsub/subscription.js'
 export { ItemFailedError, QueueFullError, UnrecoverableError } from './queue/errors.js'
 export { type DeadLetter, DeadLetters, type DeadListOptions } from './queue/manage/dead-letters.js'

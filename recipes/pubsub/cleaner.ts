@@ -1,5 +1,6 @@
 /**
- * Drops the messages that exceed a topic's retention.
+ * Drops the messages that exceed a topic's retention: the publisher's own, or else the stored one.
+ * Without either, it spares what a cursor has not acknowledged, within unread-limit.ts.
  *
  * A cleanup counts the messages and drops the excess. It covers all messages that were published
  * before the count. A publisher with more than `count / 20` uncovered messages runs a cleanup, so a
@@ -9,24 +10,26 @@
  * records the revision that it has covered. The others continue to publish.
  */
 
-import { compare, op } from '../../client/index.js'
-import { isTransient } from '../core/errors.js'
+import { compare, type KeyValue, op } from '../../client/index.js'
+import { hasCode, isTransient } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
 import { CallMerger } from '../core/merging/call-merger.js'
+import { DEFAULT_RETENTION, formatRetention, type RetentionRule } from './retention.js'
 import {
+  type CleanupListing,
   type Floor,
   formatRevision,
-  type Listing,
   parsePublishedMs,
   parseRevision,
   type TopicStore,
 } from './topic-store.js'
+import { findUnreadFloor, getUnreadBytesMax } from './unread-limit.js'
 
 /** Upper bound on deletions per transaction, in a cleanup that was not claimed. */
 const BATCH_MAX = 100
-/** The same in a claimed cleanup, which has to keep up with all publishers. */
-const CLAIMED_BATCH_MAX = 1_000
-/** With a longer name, the keys of a claimed batch may not fit into a request. */
+/** The same in a claimed cleanup, which has to keep up with all publishers, or far over the count. */
+const LARGE_BATCH_MAX = 1_000
+/** With a longer name, the keys of a large batch may not fit into a request. */
 const NAME_BYTES_MAX = 512
 /** Upper bound on transactions per cleanup. */
 const ROUNDS_MAX = 50
@@ -40,51 +43,65 @@ export class Cleaner {
     all[0]!.#clean([...new Set(all)]),
   )
   readonly #store: TopicStore
-  readonly #countMax: number
-  readonly #ageMsMax: number
-  readonly #uncoveredMax: number
+  readonly #ownRule: RetentionRule | undefined
   readonly #keys: ReturnType<TopicStore['cleanupKeys']>
+  /** The publisher's own retention, or else the stored one as of the last cleanup. */
+  #rule: RetentionRule
+  #hasStoredRule = false
+  /** The last measured length of a topic that keeps messages for a cursor; otherwise 0. */
+  #unreadCount = 0
+  /** What this publisher has added since that measurement. */
+  #addedBytes = 0
   /** Revisions of this publisher's uncovered messages; at most one more than the limit. */
   #uncovered: number[] = []
   #publishesUntilDue = 0
   #lastDueMs = Number.NEGATIVE_INFINITY
   /** A claim fails if another one was made after this revision. */
   #claimRevision = 0
-  /** Whether the next cleanup must not be left to another process. */
-  #isUrgent = false
+  /** Whether the store has refused a message. The next cleanup is not left to another process. */
+  #needsRoom = false
   /** Whether the last cleanup found that other processes publish too. */
   #isShared = false
   /** The floor and the number of messages that the topic would have without other publishers. */
   #expected = { floorRevision: 0, count: 0 }
   #failureReporter: FailureReporter | undefined
 
-  constructor(store: TopicStore, count: number, ageMs: number) {
+  constructor(store: TopicStore, rule: RetentionRule | undefined) {
     this.#store = store
-    this.#countMax = count
-    this.#ageMsMax = ageMs
-    this.#uncoveredMax = Math.floor(count / 20)
-    this.#keys = store.cleanupKeys(count, ageMs)
+    this.#ownRule = rule
+    this.#rule = rule ?? DEFAULT_RETENTION
+    this.#keys = store.cleanupKeys(rule)
+  }
+
+  get #uncoveredMax(): number {
+    return Math.floor(Math.max(this.#rule.count, this.#unreadCount) / 20)
+  }
+
+  get #isSizeDue(): boolean {
+    return this.#unreadCount > 0 && this.#addedBytes > getUnreadBytesMax(this.#store.client) / 20
   }
 
   /** Records a published message. Returns whether {@link clean} is due. */
-  recordMessage(revision: number): boolean {
+  recordMessage(revision: number, bytes: number): boolean {
+    this.#addedBytes += bytes
     this.#expected.count++
     if (this.#uncovered.push(revision) > this.#uncoveredMax + 1) this.#uncovered.shift()
-    const isAgeDue = this.#store.client.clock.now() - this.#lastDueMs >= this.#ageMsMax / 10
-    // An earlier cleanup may have kept messages that are too old by now.
-    if (isAgeDue) this.#claimRevision = revision
-    return --this.#publishesUntilDue < 0 || isAgeDue
+    const isAgeDue = this.#store.client.clock.now() - this.#lastDueMs >= this.#rule.ageMs / 10
+    const isDue = isAgeDue || this.#isSizeDue
+    // An earlier cleanup may have kept messages that are too old or too large by now.
+    if (isDue) this.#claimRevision = revision
+    return --this.#publishesUntilDue < 0 || isDue
   }
 
   /**
-   * Runs a cleanup or, unless it is urgent, leaves it to another process. After a failure, the next
+   * Runs a cleanup or, unless it needs room, leaves it to another process. After a failure, the next
    * message makes it due again.
    *
    * @returns the floor, if it was read. Never rejects.
    */
-  async clean(isUrgent: boolean): Promise<Floor | undefined> {
+  async clean(needsRoom: boolean): Promise<Floor | undefined> {
     const { client, name } = this.#store
-    this.#isUrgent ||= isUrgent
+    this.#needsRoom ||= needsRoom
     this.#publishesUntilDue = this.#uncoveredMax
     this.#lastDueMs = client.clock.now()
     try {
@@ -103,8 +120,9 @@ export class Cleaner {
   }
 
   async #clean(all: readonly Cleaner[]): Promise<Floor | undefined> {
-    const mayShare = this.#uncoveredMax > 0 && !all.some((one) => one.#isUrgent)
-    for (const one of all) one.#isUrgent = false
+    const needsRoom = all.some((one) => one.#needsRoom)
+    const mayShare = this.#uncoveredMax > 0 && !needsRoom
+    for (const one of all) one.#needsRoom = false
     const hasRoom = () => all.every((one) => one.#uncovered.length <= one.#uncoveredMax)
     // After the store was replaced, these revisions may be higher than the current one.
     const newestRevision = Math.max(0, ...this.#uncovered)
@@ -115,8 +133,18 @@ export class Cleaner {
       if (!isClaimed && hasRoom()) return listing?.floor
     }
     listing ??= await this.#listOwnShare(all)
-    const isLarge = isClaimed && Buffer.byteLength(this.#store.name) <= NAME_BYTES_MAX
-    const { floor, isDone } = await this.#drop(listing, isLarge ? CLAIMED_BATCH_MAX : BATCH_MAX)
+    await this.#syncRule(all, listing.retention)
+    const isLarge =
+      (isClaimed || listing.count > this.#rule.count + LARGE_BATCH_MAX) &&
+      Buffer.byteLength(this.#store.name) <= NAME_BYTES_MAX
+    let unreadFloor: Promise<number> | undefined
+    const findLimit = () => (unreadFloor ??= this.#findUnreadFloor(all, listing, needsRoom))
+    const { floor, isDone } = await this.#drop(
+      listing,
+      isLarge ? LARGE_BATCH_MAX : BATCH_MAX,
+      findLimit,
+    )
+    if (unreadFloor === undefined) for (const one of all) one.#unreadCount = 0
     this.#expected.floorRevision = floor.revision
     if (!isDone) return floor
     for (const one of all) one.#cover(Math.max(listing.revision, newestRevision))
@@ -124,10 +152,50 @@ export class Cleaner {
     return floor
   }
 
+  /** Follows the stored retention, or stores this one: once, so that two do not take turns. */
+  async #syncRule(all: readonly Cleaner[], stored: RetentionRule | undefined): Promise<void> {
+    const [{ client, retentionKey }, own] = [this.#store, this.#ownRule]
+    const isNew = all.some((one) => !one.#hasStoredRule)
+    if (own && (!stored || (isNew && formatRetention(own) !== formatRetention(stored))))
+      await client
+        .txn()
+        .then(op.put(retentionKey, formatRetention(own)))
+        .commit()
+        .catch((error: unknown) => {
+          // The cleanup must go on, since it makes room.
+          if (!hasCode(error, 'no-space')) throw error
+        })
+    for (const one of all) {
+      one.#rule = own ?? stored ?? DEFAULT_RETENTION
+      one.#hasStoredRule = true
+    }
+  }
+
+  /** Returns the revision up to which unread messages must go. Measures after a twentieth of growth. */
+  async #findUnreadFloor(
+    all: readonly Cleaner[],
+    { count }: CleanupListing,
+    needsRoom: boolean,
+  ): Promise<number> {
+    const hasGrown = count > 1.05 * this.#unreadCount || all.some((one) => one.#isSizeDue)
+    if (!hasGrown && !needsRoom) return 0
+    const { revision, keptCount } = await findUnreadFloor(this.#store, needsRoom)
+    for (const one of all) {
+      one.#unreadCount = keptCount > DEFAULT_RETENTION.count ? keptCount : 0
+      one.#addedBytes = 0
+    }
+    return revision
+  }
+
+  /** Whether the topic has no retention, and a cursor has not acknowledged this message. */
+  #isUnread({ retention, ackedRevision }: CleanupListing, message: KeyValue | undefined): boolean {
+    return !(this.#ownRule ?? retention) && (message?.createRevision ?? 0) > ackedRevision
+  }
+
   /** Lists about as many old messages as these publishers have added, and detects other ones. */
-  async #listOwnShare(all: readonly Cleaner[]): Promise<Listing> {
+  async #listOwnShare(all: readonly Cleaner[]): Promise<CleanupListing> {
     const own = all.reduce((sum, one) => sum + one.#uncovered.length, 0)
-    const listing = await this.#store.list(Math.min(own + 1, BATCH_MAX), 0, {})
+    const listing = await this.#store.listForCleanup(Math.min(own + 1, BATCH_MAX))
     const { floorRevision, count } = this.#expected
     // The count may include own messages whose responses have not arrived.
     this.#isShared = listing.floor.revision !== floorRevision || listing.count > count + own / 2
@@ -135,9 +203,11 @@ export class Cleaner {
     return listing
   }
 
-  /** Whether more messages exceed the count than are listed. */
-  #isShort({ count, kvs }: Listing): boolean {
-    return count - this.#countMax > kvs.length
+  /** Whether more messages may have to go than are listed. */
+  #isShort(listing: CleanupListing): boolean {
+    const { count, kvs, retention = DEFAULT_RETENTION } = listing
+    const excess = count - (this.#ownRule ?? retention).count
+    return excess > kvs.length && !this.#isUnread(listing, kvs.at(-1))
   }
 
   /** Claims a cleanup, unless another process has done so since the last attempt. */
@@ -171,27 +241,40 @@ export class Cleaner {
   }
 
   /** Drops old messages, and the excess as of the first listing. Later messages do not add to it. */
-  async #drop(first: Listing, batchMax: number): Promise<{ floor: Floor; isDone: boolean }> {
-    const store = this.#store
-    const oldestMs = store.client.clock.wall() - this.#ageMsMax
+  async #drop(
+    first: CleanupListing,
+    batchMax: number,
+    findLimit: () => Promise<number>,
+  ): Promise<{ floor: Floor; isDone: boolean }> {
+    const [store, { count: countMax, ageMs }] = [this.#store, this.#rule]
+    const oldestMs = store.client.clock.wall() - ageMs
     const isOld = (key: string) => parsePublishedMs(key) < oldestMs
-    let left = first.count - this.#countMax
+    let left = first.count - countMax
     let floor = first.floor
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const limit = left > 0 ? Math.min(left, batchMax) : batchMax
-      const isListed = round === 0 && first.kvs.length >= Math.min(left, batchMax)
-      const listing = isListed ? first : await store.list(limit, 0, {})
+      const isListed = round === 0 && (first.kvs.length >= batchMax || !this.#isShort(first))
+      const listing = isListed ? first : await store.listForCleanup(limit)
       const { kvs, count } = listing
-      const kept = kvs.findIndex((kv, i) => i >= count - this.#countMax && !isOld(kv.keyString))
-      const dropped = kept < 0 ? kvs : kvs.slice(0, kept)
+      let dropped = takeWhile(kvs, (kv, i) => i < count - countMax || isOld(kv.keyString))
+      if (this.#isUnread(listing, dropped.at(-1))) {
+        const upTo = Math.max(listing.ackedRevision, await findLimit())
+        dropped = takeWhile(dropped, ({ createRevision }) => createRevision <= upTo)
+      }
       const last = dropped.at(-1)
       if (last === undefined) return { floor: listing.floor, isDone: true }
-      floor = await store.drop(dropped, listing.floor)
+      floor = await store.drop(dropped, listing)
       if (floor.revision < last.createRevision) continue
       left -= dropped.length
       this.#expected.count -= dropped.length
-      if (kept >= 0 || (left <= 0 && !isOld(last.keyString))) return { floor, isDone: true }
+      if (dropped.length < kvs.length || (left <= 0 && !isOld(last.keyString)))
+        return { floor, isDone: true }
     }
     return { floor, isDone: false }
   }
+}
+
+function takeWhile<T>(all: readonly T[], passes: (one: T, index: number) => boolean): readonly T[] {
+  const end = all.findIndex((one, i) => !passes(one, i))
+  return end < 0 ? all : all.slice(0, end)
 }

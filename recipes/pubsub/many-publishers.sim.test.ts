@@ -26,13 +26,13 @@ async function fill(processes: number, count: number) {
 
 test('they list each old message about once, and send each new one once', async () => {
   const topics = await fill(20, 600)
-  const list = jest.spyOn(TopicStore.prototype, 'list')
+  const list = jest.spyOn(TopicStore.prototype, 'listForCleanup')
   const { requests } = await sim.drive(
     topics.map((topic) => () => topic.publish(0)),
     900,
   )
   const listings = await Promise.all(
-    list.mock.results.map(({ value }) => value as ReturnType<TopicStore['list']>),
+    list.mock.results.map(({ value }) => value as ReturnType<TopicStore['listForCleanup']>),
   )
   expect(listings.flatMap(({ kvs }) => kvs).length / 900).toBeLessThan(1.5)
   expect(requests).toBeLessThan(1.25)
@@ -43,7 +43,9 @@ test('a process that hangs in its cleanup neither stops the others nor lifts the
   const [hung, ...others] = await fill(3, 100)
   for (let i = 0; i < 10; i++)
     for (const one of [hung!, ...others]) await sim.settle(one.publish(i))
-  const list = jest.spyOn(TopicStore.prototype, 'list').mockReturnValueOnce(new Promise(() => {}))
+  const list = jest
+    .spyOn(TopicStore.prototype, 'listForCleanup')
+    .mockReturnValueOnce(new Promise(() => {}))
   while (list.mock.calls.length === 0) await sim.settle(hung!.publish(0, { timeoutMs: 100 }))
   for (let i = 0; i < 30; i++) {
     await sim.settle(others[i % 2]!.publish(i))

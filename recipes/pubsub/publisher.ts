@@ -12,34 +12,16 @@
  */
 
 import { type Compare, ConclaveError, compare, op } from '../../client/index.js'
-import type { Known } from '../../client/internal.js'
 import { applyJitter, sleep } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
 import { ClientMap } from '../core/client-map.js'
-import { isOutcomeUnknown, isTransient } from '../core/errors.js'
-import { explainNoRoom, isNoRoom, markBacklog } from '../core/no-room.js'
+import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { explainNoRoom, markBacklog } from '../core/no-room.js'
 import { findTurn } from '../core/outage/write-line.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { Cleaner } from './cleaner.js'
+import type { RetentionRule } from './retention.js'
 import { type Floor, parseFloor, type TopicStore } from './topic-store.js'
-
-/** Which messages a topic keeps. */
-export interface Retention {
-  /**
-   * How many of the newest messages to keep, from 1 to 100,000. Default: 1000.
-   *
-   * A topic can exceed it by about 5% for each publishing process, and by more during a burst.
-   * Publishers pause to drop messages, so give a topic with many busy publishers at least 1000.
-   */
-  readonly count?: number | undefined
-  /**
-   * How long to keep a message, in milliseconds, at least 1000. Default: no limit. Publishers apply
-   * it using their wall clocks; a topic without publishers drops nothing.
-   */
-  readonly ageMs?: number | undefined
-}
-
-export const RETENTION_NAMES: Known<keyof Retention> = { count: true, ageMs: true }
 
 const RETRY_MS = 50
 /**
@@ -47,6 +29,8 @@ const RETRY_MS = 50
  * round trip. The next request then has no condition on the floor, and cannot be retried.
  */
 const PASSES_MAX = 2
+/** Upper bound on the cleanups for one message. Each halves what the topic keeps for cursors. */
+const ROOM_CLEANUPS_MAX = 20
 /** Upper bound on the pending calls of one client for one topic. */
 const PENDING_CALLS_MAX = 100_000
 
@@ -79,19 +63,16 @@ interface Message {
 export class Publisher {
   readonly #store: TopicStore
   readonly #cleaner: Cleaner
-  /** Describes the retention. */
-  readonly #retention: string
+  /** Describes the retention, if there is one. */
+  readonly #retention: string | undefined
   #floor: Floor | undefined
   /** Revision of the store in the last response. */
   #revision = 0
 
-  constructor(
-    store: TopicStore,
-    { count, ageMs }: { readonly count: number; readonly ageMs: number },
-  ) {
+  constructor(store: TopicStore, rule: RetentionRule | undefined) {
     this.#store = store
-    this.#cleaner = new Cleaner(store, count, ageMs)
-    this.#retention = `the retention { count: ${count}, ageMs: ${ageMs} }`
+    this.#cleaner = new Cleaner(store, rule)
+    this.#retention = rule && `the retention { count: ${rule.count}, ageMs: ${rule.ageMs} }`
   }
 
   /**
@@ -113,14 +94,14 @@ export class Publisher {
       const text = `${PENDING_CALLS_MAX} messages for the topic '${name}' have not been published yet. Await publish() before you add more.`
       throw new ConclaveError('too-many-requests', text)
     }
-    retentions.record(client, name, this.#retention)
+    if (this.#retention !== undefined) retentions.record(client, name, this.#retention)
     calls.count++
     let message: Message | undefined
     try {
       await turn
       waiting.throwIfEnded()
       const previousKey = calls.sentCount++ > 0 ? calls.lastKey : undefined
-      calls.lastKey = this.#store.createMessageKey()
+      calls.lastKey = this.#store.createMessageKey(Buffer.byteLength(value))
       message = { key: calls.lastKey, value, previousKey }
       const publisher = calls.publisher.#retention === this.#retention ? calls.publisher : this
       return await publisher.#publishWithRoom(message, waiting)
@@ -131,22 +112,19 @@ export class Publisher {
   }
 
   async #publishWithRoom(message: Message, waiting: WaitContext): Promise<number> {
-    for (let isRetry = false; ; isRetry = true) {
+    for (let cleanups = 0; ; cleanups++) {
+      const before = this.#floor?.revision ?? 0
       try {
         return await this.#publishOnce(message, waiting)
       } catch (error) {
-        if (!isRetry && isNoRoom(error) && (await this.#dropForRoom(waiting))) continue
+        if (hasCode(error, 'no-space') && cleanups < ROOM_CLEANUPS_MAX) {
+          await this.#clean(true, waiting)
+          if ((this.#floor?.revision ?? 0) > before) continue
+        }
         const what = `more messages in the topic '${this.#store.name}'`
         throw explainNoRoom(error, what, 'Lower its retention.count or retention.ageMs.')
       }
     }
-  }
-
-  /** A topic without room must still drop old messages. Returns whether it may have. */
-  async #dropForRoom(waiting: WaitContext): Promise<boolean> {
-    const before = this.#floor?.revision
-    await this.#clean(true, waiting)
-    return this.#floor?.revision !== before
   }
 
   async #publishOnce(message: Message, waiting: WaitContext): Promise<number> {
@@ -173,7 +151,8 @@ export class Publisher {
           },
         )
         if (typeof result === 'number') {
-          if (this.#cleaner.recordMessage(result)) await this.#clean(false, waiting)
+          if (this.#cleaner.recordMessage(result, Buffer.byteLength(message.value)))
+            await this.#clean(false, waiting)
           return result
         }
         // A retry fails only for its condition on the floor, so earlier requests can no longer be
@@ -222,8 +201,8 @@ export class Publisher {
   }
 
   /** Waits for this publisher's own cleanup, so that it cannot outrun it. */
-  async #clean(isUrgent: boolean, waiting: WaitContext): Promise<void> {
-    const cleanup = this.#cleaner.clean(isUrgent).then((floor) => {
+  async #clean(needsRoom: boolean, waiting: WaitContext): Promise<void> {
+    const cleanup = this.#cleaner.clean(needsRoom).then((floor) => {
       this.#floor = floor ?? this.#floor
     })
     // The message is published, so the call succeeds even if its time is up.

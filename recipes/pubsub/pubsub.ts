@@ -26,6 +26,7 @@ import {
   recognizeCopies,
 } from '../../client/internal.js'
 import { checkClient, checkCodec, checkInternalCall } from '../core/checks/values.js'
+import { hasCode } from '../core/errors.js'
 import { getClientBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
 import type { LinedWrite } from '../core/outage/write-line.js'
 import type { Owner } from '../core/owner.js'
@@ -34,16 +35,27 @@ import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
-import { Publisher, RETENTION_NAMES, type Retention } from './publisher.js'
+import { Publisher } from './publisher.js'
+import { type Retention, readRetention } from './retention.js'
 import { Subscription, type TopicMessage } from './subscription.js'
-import { formatRevision, parseRevision, TopicStore } from './topic-store.js'
+import {
+  findCursorStart,
+  formatRevision,
+  parseFloor,
+  parseRevision,
+  TopicStore,
+} from './topic-store.js'
 import { watchSubscriber } from './watch-subscriber.js'
 
 /** Options for a {@link Topic}. */
 export interface TopicOptions<Out, In = Out> {
   /** How values are stored. Default: JSON. */
   readonly codec?: ValueCodec<Out, In>
-  /** Which messages to keep. Each publisher applies its own setting. */
+  /**
+   * Which messages to keep, whatever the cursors have read. Publishing stores it, and publishers
+   * without this option follow the stored one. Default: the newest 1000 messages, and those that a
+   * cursor has not acknowledged, up to 100,000 messages, 64 MiB and a quarter of the store's quota.
+   */
   readonly retention?: Retention
 }
 
@@ -57,7 +69,8 @@ export interface SubscribeOptions {
    * - `new`: messages published after the first call to `next()`.
    * - `oldest`: all messages that the topic still has.
    * - a revision: messages published at this revision or later.
-   * - a cursor: messages after the last acknowledged one; all messages if there is none.
+   * - a cursor: messages after the last acknowledged one; all messages if there is none. The first
+   *   call to `next()` stores a new cursor, so that the topic keeps messages for it.
    *
    * If the store has not reached the revision, as after a restore, the subscriber starts with the
    * next message that is published.
@@ -71,9 +84,6 @@ const SUBSCRIBE_NAMES: Known<keyof SubscribeOptions> = { from: true, signal: tru
 
 /** Upper bound on the size of a value, in bytes. etcd accepts requests of up to 1.5 MiB. */
 const VALUE_BYTES_MAX = 1024 * 1024
-const RETAINED_COUNT = 1_000
-const RETAINED_COUNT_MAX = 100_000
-const AGE_MS_MIN = 1_000
 
 /**
  * The topic with the given name. It has no `close()`, since it holds no resources.
@@ -118,22 +128,15 @@ export class Topic<Out, In = Out> {
   ) {
     checkClient(client)
     checkOptionNames(options, OPTION_NAMES)
-    const { codec, retention = {} } = options
+    const { codec, retention } = options
     if (codec !== undefined) checkCodec(codec, ['encode', 'decode'])
-    checkObject(retention, 'retention', '{ count: 500 }')
-    checkOptionNames(retention, RETENTION_NAMES)
-    const { count = RETAINED_COUNT, ageMs = Number.POSITIVE_INFINITY } = retention
-    checkInteger(count, 'retention.count', 1, RETAINED_COUNT_MAX)
-    if (!(typeof ageMs === 'number' && ageMs >= AGE_MS_MIN))
-      throw invalidArgument(
-        `retention.ageMs must be at least ${AGE_MS_MIN}, not ${describeValue(ageMs)}.`,
-      )
+    const rule = readRetention(retention)
     this.client = client
     this.name = name
     this.#store = new TopicStore(client, name)
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
-    this.#publisher = new Publisher(this.#store, { count, ageMs })
+    this.#publisher = new Publisher(this.#store, rule)
     this.#owner = owner
     this.#buffer = owner?.buffer ?? getClientBuffer(client)
     this.#pending = new PendingWork(client, name)
@@ -200,7 +203,7 @@ export class Topic<Out, In = Out> {
    * @throws {ConclaveError} `invalid-argument`.
    */
   cursor(subscriber: string): TopicCursor {
-    return new TopicCursor(this.client, this.#store.cursorKey(subscriber))
+    return new TopicCursor(this.client, this.#store.cursorKey(subscriber), this.#store.floorKey)
   }
 
   /** Returns the number of messages that the topic still has. */
@@ -233,8 +236,7 @@ export class Topic<Out, In = Out> {
     if (from === 'oldest') return 0
     const read = async () => {
       if (from === 'new') return (await this.#store.list(1, 0, { signal })).revision + 1
-      const acked = await from.position({ signal })
-      return acked === 0 ? 0 : acked + 1
+      return from.start(signal)
     }
     const shouldStop = () => signal.aborted || this.client.closed
     const revision = await retryUntilSettled(this.client, shouldStop, read, signal)
@@ -264,6 +266,7 @@ function countRound(writes: readonly LinedWrite<undefined>[]): number {
 export class TopicCursor {
   readonly #client: Keyspace
   readonly #key: string
+  readonly #floorKey: string
   readonly #pending: PendingWork
 
   static {
@@ -271,11 +274,29 @@ export class TopicCursor {
   }
 
   /** @internal */
-  constructor(client: Keyspace, key: string) {
+  constructor(client: Keyspace, key: string, floorKey: string) {
     checkInternalCall(typeof key === 'string', 'TopicCursor', 'topic.cursor()')
     this.#client = client
     this.#key = key
+    this.#floorKey = floorKey
     this.#pending = new PendingWork(client, key)
+  }
+
+  /** @internal Stores the cursor if it is new. Returns the first revision to deliver. */
+  async start(signal: AbortSignal): Promise<number> {
+    const [client, key] = [this.#client, this.#key]
+    const read = client.txn().then(op.get(key), op.get(this.#floorKey))
+    const [cursor, floor] = (await read.commit({ signal })).responses.map(({ kvs }) => kvs[0])
+    if (cursor) return findCursorStart(cursor, parseFloor(floor))
+    const create = client
+      .txn()
+      .if(compare(key).missing())
+      .then(op.put(key, formatRevision(0)))
+    await create.commit({ signal }).catch((error: unknown) => {
+      // The subscriber can still read, and `ack` reports the refusal.
+      if (!hasCode(error, 'no-space') && !hasCode(error, 'permission-denied')) throw error
+    })
+    return 0
   }
 
   /** Returns the revision of the last acknowledged message, or 0. */
@@ -316,7 +337,7 @@ export class TopicCursor {
     )
   }
 
-  /** Deletes the position. */
+  /** Deletes the cursor, so that the topic no longer keeps messages for it. */
   async forget(options: RequestOptions = {}): Promise<void> {
     await this.#client.kv.delete(this.#key, options)
   }

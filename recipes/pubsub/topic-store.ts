@@ -1,9 +1,11 @@
 /**
  * The keys of a topic.
  *
- *     <name>/message/<13 digits>-<random>  a message; the digits are the publisher's wall clock
+ *     <name>/message/<13 digits>-<hex>     a message: the publisher's wall clock, then 16 random
+ *                                          digits and, since version 0.7, the size of the value
  *     <name>/floor                         revision of the newest message that was dropped
- *     <name>/cursor/<subscriber>           revision of the last message that was acknowledged
+ *     <name>/cursor/<subscriber>           revision of the last message that was acknowledged, or 0
+ *     <name>/retention                     the last retention that a publisher has brought, as JSON
  *     <name>/cleanup/<retention>/claim     empty; written when one of several publishers cleans up
  *     <name>/cleanup/<retention>/covered   revision at which the last such cleanup counted
  *
@@ -19,9 +21,12 @@ import {
   type KeyValue,
   op,
   type RequestOptions,
+  type Txn,
+  type TxnResult,
 } from '../../client/index.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { nestOps } from '../core/commits/nest-ops.js'
+import { parseRetention, type RetentionRule } from './retention.js'
 
 /**
  * Revisions and times are stored with leading zeros, in this number of digits, so that they sort
@@ -29,6 +34,7 @@ import { nestOps } from '../core/commits/nest-ops.js'
  */
 const REVISION_DIGITS = 16
 const WALL_DIGITS = 13
+const RANDOM_BYTES = 8
 const MESSAGE_KEY = /(\d{13})-([0-9a-f]+)$/
 
 /** The revision up to which messages have been dropped. */
@@ -53,12 +59,21 @@ export interface Listing {
   readonly revision: number
 }
 
+/** A listing with what decides which messages stay. */
+export interface CleanupListing extends Listing {
+  readonly retention: RetentionRule | undefined
+  /** The lowest position of a cursor; infinite without cursors. */
+  readonly ackedRevision: number
+}
+
 /** Reads and names the keys of one topic. */
 export class TopicStore {
   readonly client: Keyspace
   readonly name: string
   readonly messages: { readonly prefix: string }
+  readonly cursors: { readonly prefix: string }
   readonly floorKey: string
+  readonly retentionKey: string
 
   /** @throws {ConclaveError} `invalid-argument`: the name is empty or ends in `/`. */
   constructor(client: Keyspace, name: string) {
@@ -66,24 +81,28 @@ export class TopicStore {
     this.client = client
     this.name = name
     this.messages = { prefix: `${name}/message/` }
+    this.cursors = { prefix: `${name}/cursor/` }
     this.floorKey = `${name}/floor`
+    this.retentionKey = `${name}/retention`
   }
 
   /** Creates the key of a new message. */
-  createMessageKey(): string {
+  createMessageKey(valueBytes: number): string {
     const wall = String(Math.floor(this.client.clock.wall())).padStart(WALL_DIGITS, '0')
-    return `${this.messages.prefix}${wall}-${Buffer.from(this.client.random.bytes(8)).toString('hex')}`
+    const random = Buffer.from(this.client.random.bytes(RANDOM_BYTES)).toString('hex')
+    return `${this.messages.prefix}${wall}-${random}${valueBytes.toString(16)}`
   }
 
   /** @throws {ConclaveError} `invalid-argument`: the name is empty or contains `/`. */
   cursorKey(subscriber: string): string {
     checkSegment(subscriber, 'subscriber')
-    return `${this.name}/cursor/${subscriber}`
+    return this.cursors.prefix + subscriber
   }
 
   /** Returns the keys through which publishers with this retention share their cleanups. */
-  cleanupKeys(count: number, ageMs: number): { readonly claim: string; readonly covered: string } {
-    const prefix = `${this.name}/cleanup/${count}${Number.isFinite(ageMs) ? `-${ageMs}` : ''}/`
+  cleanupKeys(rule?: RetentionRule): { readonly claim: string; readonly covered: string } {
+    const age = rule && Number.isFinite(rule.ageMs) ? `-${rule.ageMs}` : ''
+    const prefix = `${this.name}/cleanup/${rule?.count ?? 'default'}${age}/`
     return { claim: `${prefix}claim`, covered: `${prefix}covered` }
   }
 
@@ -99,14 +118,15 @@ export class TopicStore {
 
   /**
    * Deletes the first messages of a listing, at most 2500, and returns the floor afterwards. They
-   * are gone if it has reached the last of them.
+   * are gone if it has reached the last of them. A cursor that is newer than the listing prevents that.
    */
-  async drop(messages: readonly KeyValue[], floor: Floor): Promise<Floor> {
+  async drop(messages: readonly KeyValue[], listing: Listing): Promise<Floor> {
     const revision = messages.at(-1)!.createRevision
     const deletes = messages.map(({ key }) => op.delete(key))
     const result = await this.client
       .txn()
-      .if(this.isFloorAtMost(revision, floor))
+      .if(this.isFloorAtMost(revision, listing.floor))
+      .if(compare(this.cursors).createRevision('<', listing.revision + 1))
       .then(...nestOps(deletes), op.put(this.floorKey, formatRevision(revision)))
       .else(op.get(this.floorKey))
       .commit()
@@ -116,18 +136,44 @@ export class TopicStore {
 
   /** Lists up to `limit` messages that were created at revision `from` or later, oldest first. */
   async list(limit: number, from: number, options: RequestOptions): Promise<Listing> {
+    return toListing(await this.#createListTxn(limit, from).commit(options))
+  }
+
+  /** Lists up to `limit` of the oldest messages. */
+  async listForCleanup(limit: number): Promise<CleanupListing> {
+    const slowest = op.get(this.cursors, { sort: 'value', order: 'ascending', limit: 1 })
+    const txn = this.#createListTxn(limit, 0).then(op.get(this.retentionKey), slowest)
+    const result = await txn.commit()
+    const [retention, cursor] = result.responses.slice(2).map((one) => (one as GetOpResult).kvs[0])
+    const ackedRevision = cursor ? parseRevision(cursor) : Number.POSITIVE_INFINITY
+    return { ...toListing(result), retention: parseRetention(retention), ackedRevision }
+  }
+
+  #createListTxn(limit: number, from: number): Txn {
     const oldest = { sort: 'createRevision', order: 'ascending', keysOnly: true } as const
-    const { responses, revision } = await this.client
+    return this.client
       .txn()
       .then(
         op.get(this.messages, { ...oldest, limit, minCreateRevision: from }),
         op.get(this.floorKey),
       )
-      .commit(options)
-    const [messages, floor] = responses as readonly [GetOpResult, GetOpResult]
-    const { kvs, more, count } = messages
-    return { kvs, more, count, floor: parseFloor(floor.kvs[0]), revision }
   }
+}
+
+function toListing({ responses, revision }: TxnResult): Listing {
+  const [{ kvs, more, count }, floor] = responses as readonly [GetOpResult, GetOpResult]
+  return { kvs, more, count, floor: parseFloor(floor.kvs[0]), revision }
+}
+
+/** Returns the first revision that a cursor has to read; 0 for whichever message is the oldest. */
+export function findCursorStart(cursor: KeyValue, floor: Floor): number {
+  const acked = parseRevision(cursor)
+  return acked > 0 || floor.modRevision > cursor.createRevision ? acked + 1 : 0
+}
+
+/** Returns the size of a message's value in bytes, or 0 if its key does not have it. */
+export function parseValueBytes(key: string): number {
+  return Number.parseInt(MESSAGE_KEY.exec(key)?.[2]?.slice(2 * RANDOM_BYTES) || '0', 16)
 }
 
 /** Parses the value of the floor's key. */

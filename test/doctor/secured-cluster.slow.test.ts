@@ -119,7 +119,7 @@ describeWithTools({ openssl }, 'a secured cluster', () => {
 
   test('lets a user who may only read conclave/ check the cluster', async () => {
     const report = await ask(undefined, VIEWER)
-    expect(report).toMatchObject({ code: 0, found: [], unchecked: ['jobs', 'queues'] })
+    expect(report).toMatchObject({ code: 0, found: [], unchecked: ['jobs', 'queues', 'topics'] })
     expect(report.notChecked[0]!.reason).toContain('the user may not')
   })
 

@@ -27,6 +27,7 @@ Checks:
                   hangs if it makes ticks be skipped, and takes a minute and ten times as
                   long as the last one, or 5 minutes if that one has not succeeded
   queues          dead letters; items that fail, have no consumer, or wait for 5 minutes
+  topics          a cursor is over 1000 messages behind, or its next message was dropped
   locks           held for 5 minutes, or ten times as long as usual while others wait
   leaders         callbacks that keep throwing or do not stop; candidates without a leader
   services        a failing health check, an invalid configuration, a stalled subscriber;

@@ -1,4 +1,4 @@
-/** Checks jobs, queues, locks, leaders, services and lost work, one page at a time. */
+/** Checks jobs, queues, topics, locks, leaders, services and lost work, one page at a time. */
 
 import type { InspectListOptions, Inspector } from '../inspector.js'
 import { Reader } from '../reader.js'
@@ -9,6 +9,7 @@ import { checkElection, checkLock, readUsualHolds } from './lock-checks.js'
 import { checkLosses } from './losses.js'
 import { checkProblems } from './problem-checks.js'
 import type { Finding, RECIPE_CHECKS, Verdict } from './report.js'
+import { checkTopics } from './topic-checks.js'
 
 const OLD_ITEM_MS = 5 * 60_000
 
@@ -37,6 +38,7 @@ export async function checkRecipes(
   if (check === 'losses') return checkLosses(inspector, page, nowMs)
   if (check === 'jobs') return judge(await inspector.jobs(page), findJobProblems)
   if (check === 'queues') return judge(await inspector.queues(page), findQueueProblems)
+  if (check === 'topics') return checkTopics(inspector, page)
   if (check === 'services') return checkProblems(inspector, check, page, nowMs)
   if (check === 'leaders') {
     const blocked = judge(await inspector.leaders(page), (one) => [checkElection(one)])

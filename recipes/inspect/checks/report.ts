@@ -17,7 +17,15 @@ export const CLUSTER_CHECKS = [
 ] as const
 
 /** The checks of recipes. */
-export const RECIPE_CHECKS = ['jobs', 'queues', 'locks', 'leaders', 'services', 'losses'] as const
+export const RECIPE_CHECKS = [
+  'jobs',
+  'queues',
+  'topics',
+  'locks',
+  'leaders',
+  'services',
+  'losses',
+] as const
 
 /** The name of a check. */
 export type CheckName = (typeof CLUSTER_CHECKS | typeof RECIPE_CHECKS)[number]
@@ -29,7 +37,7 @@ export interface Finding {
   readonly check: CheckName
   /** `error`: act now. `warning`: act soon. `note`: may be intended. */
   readonly severity: (typeof SEVERITIES)[number]
-  /** `cluster`, or the name of a member, endpoint, flag, service, job, queue or lock. */
+  /** `cluster`, or the name of a member, endpoint, flag, service, job, queue, topic or lock. */
   readonly subject: string
   /** A few words, such as `late by 5m`. */
   readonly problem: string

@@ -77,6 +77,17 @@ describeReleased('a Coordinator', () => {
       await first.topic(NAME).publish('news')
       const messages = second.topic(NAME).subscribe({ from: 'oldest' })[Symbol.asyncIterator]()
       expect((await messages.next()).value).toMatchObject({ value: 'news' })
+
+      for await (const _ of second.topic(NAME).subscribe({ from: second.topic(NAME).cursor('c') }))
+        break
+      const cursor = first.topic(NAME).cursor('c')
+      for await (const message of first.topic(NAME).subscribe({ from: cursor })) {
+        expect(message).toMatchObject({ value: 'news', missed: undefined })
+        expect(message.publishedMs).toBeGreaterThan(0)
+        await cursor.ack(message)
+        break
+      }
+      expect(await second.topic(NAME).cursor('c').position()).toBeGreaterThan(0)
     })
   })
 })

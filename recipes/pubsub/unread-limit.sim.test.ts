@@ -1,0 +1,119 @@
+/** What a topic keeps for its cursors, and what a forgotten cursor can cost. */
+
+import { afterEach, expect, test } from '@jest/globals'
+import type { TxnRequest } from '../../client/wire/generated/rpc.js'
+import { ClusterSimulation } from '../../test/support/simulated-cluster/cluster-simulation.js'
+import { readFindingLines } from '../../test/support/simulated-cluster/findings.js'
+import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { Mutex, Queue, Topic, type TopicOptions } from '../index.js'
+
+const MiB = 2 ** 20
+
+let sim: RecipeSimulation
+
+afterEach(() => sim.stop())
+
+async function start(quotaBackendBytes = 2_048 * MiB) {
+  sim = new RecipeSimulation(await ClusterSimulation.start(1, { quotaBackendBytes }))
+  return open()
+}
+
+function open(options: TopicOptions<string> = {}, name = 't') {
+  return new Topic<string>(sim.worker(`w${sim.workers.length}`).client, name, options)
+}
+
+async function publish(topics: Topic<string>[], count: number, bytes = 0) {
+  for (let i = 0; i < count; i += 20) {
+    const calls = Array.from({ length: Math.min(20, count - i) }, (_, j) =>
+      topics[j % topics.length]!.publish(`${i + j}`.padEnd(bytes)),
+    )
+    await sim.settle(Promise.all(calls))
+  }
+}
+
+/** Subscribes with a cursor for a moment, and acknowledges nothing. Returns the first message. */
+async function peek(topic: Topic<string>, name = 'mailer') {
+  const messages = topic.subscribe({ from: topic.cursor(name) })
+  const first = messages.next()
+  await sim.run(1_000)
+  await sim.settle(messages.return())
+  return (await first).value || undefined
+}
+
+const length = (topic: Topic<string>) => sim.settle(topic.length())
+const doctor = ({ client }: Topic<string>) => sim.settle(readFindingLines(client as never))
+
+test.each([1, 4])('%i publishers keep what the slowest cursor has not read', async (count) => {
+  const topic = await start()
+  const publishers = Array.from({ length: count }, () => open())
+  await peek(topic)
+  const revision = await sim.settle(topic.publish('first'))
+  await publish(publishers, 2_500)
+  await sim.settle(topic.cursor('fast').ack({ revision: await sim.settle(topic.publish('')) }))
+  await publish([open()], 1)
+  expect(await length(topic)).toBe(2_503)
+  expect(await peek(topic)).toMatchObject({ revision, missed: undefined })
+  expect(await doctor(topic)).toEqual([expect.stringMatching(/far behind.*t\/cursor\/mailer/)])
+  await sim.settle(topic.cursor('mailer').forget())
+  await publish(publishers, 600)
+  expect(await length(topic)).toBeLessThanOrEqual(1_000 + 50 * count)
+  expect(await doctor(topic)).toEqual([])
+})
+
+test('a cursor that appears during a cleanup loses nothing', async () => {
+  const topic = await start()
+  await publish([topic], 1_010)
+  const late = open()
+  const held = sim.workers
+    .at(-1)!
+    .injectFault('Txn', 'held', (txn) =>
+      (txn as TxnRequest).compare?.some(({ rangeEnd }) => rangeEnd?.length),
+    )
+  const published = late.publish('')
+  const send = await sim.settle(held)
+  const first = await peek(topic)
+  await send()
+  await sim.settle(published)
+  expect(await peek(topic)).toMatchObject({ revision: first!.revision, missed: undefined })
+})
+
+test('publishers follow a stored retention, which ignores cursors', async () => {
+  const topic = await start()
+  await publish([open({ retention: { count: 1_500 } })], 1)
+  await publish([topic], 1_400)
+  expect(await length(topic)).toBe(1_401)
+  await peek(topic)
+  await publish([open({ retention: { count: 5 } })], 1)
+  await publish([topic], 100)
+  expect(await length(topic)).toBe(5)
+  expect((await peek(topic))!.missed).toBeDefined()
+  expect(await doctor(topic)).toEqual([expect.stringMatching(/mailer.*has dropped/)])
+})
+
+test('a forgotten cursor keeps about 64 MiB', async () => {
+  const topic = await start()
+  await peek(topic)
+  await publish([topic], 1_800, MiB / 20)
+  expect((await length(topic)) / 20).toBeGreaterThan(63)
+  expect((await length(topic)) / 20).toBeLessThan(64 * 1.07)
+  expect((await peek(topic))!.missed).toBeDefined()
+})
+
+test('a forgotten cursor leaves most of a small quota to others', async () => {
+  const topic = await start(16 * MiB)
+  await peek(topic)
+  await publish([topic], 2_500, 2_000)
+  expect(await length(topic)).toBeGreaterThan(1_500)
+  expect(await length(topic)).toBeLessThan(1_800)
+  await sim.settle(new Queue(topic.client, 'q').enqueue('x'.repeat(MiB / 2)))
+})
+
+test('unread messages go when space runs out, so that publishers and locks go on', async () => {
+  const topic = await start(16 * MiB)
+  await peek(topic)
+  for (let i = 0; i < 10; i++) await sim.settle(topic.client.kv.put(`${i}`, 'x'.repeat(MiB)))
+  await publish([topic, open()], 4_000, 500)
+  expect(await length(topic)).toBeLessThan(3_000)
+  expect((await peek(topic))!.missed).toBeDefined()
+  await sim.settle(new Mutex(topic.client, 'm').using(() => {}))
+})
