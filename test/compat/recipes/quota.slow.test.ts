@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
 import { Mutex, Queue, Topic } from '../../../recipes/index.js'
+import { byDepth } from '../../support/depth.js'
 import { etcdServer, ProcessCluster } from '../../support/processes/process-cluster.js'
 import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
 
@@ -62,21 +63,25 @@ describeWithCurrentEtcd('etcd with a quota of 16 MiB', () => {
     expect((await client.maintenance.status()).dbSizeBytes).toBeLessThan(14 * 2 ** 20)
   })
 
-  test('a forgotten cursor stops neither publishers nor locks', async () => {
-    const client = open()
-    const topic = new Topic<string>(client, 'news')
-    await topic.publish('first')
-    for await (const _ of topic.subscribe({ from: topic.cursor('forgotten') })) break
-    const publishers = Array.from({ length: 10 }, () => new Topic<string>(open(), 'news'))
-    const publish = (_: unknown, i: number) => publishers[i % 10]!.publish('x'.repeat(2_700))
-    // More than a backlog may take. The compactions stand for etcd's automatic ones.
-    for (let round = 0; round < 5; round++) {
-      const revisions = await Promise.all(Array.from({ length: 500 }, publish))
-      await client.kv.compact(Math.max(...revisions), { physical: true })
-    }
-    expect(await topic.length()).toBeGreaterThan(1_200)
-    await new Mutex(client, 'lock').using(() => {})
-  })
+  byDepth(test.skip, test as typeof test.skip)(
+    'a forgotten cursor stops neither publishers nor locks',
+    async () => {
+      const client = open()
+      const topic = new Topic<string>(client, 'news')
+      await topic.publish('first')
+      for await (const _ of topic.subscribe({ from: topic.cursor('forgotten') })) break
+      const publishers = Array.from({ length: 10 }, () => new Topic<string>(open(), 'news'))
+      const publish = (_: unknown, i: number) => publishers[i % 10]!.publish('x'.repeat(2_700))
+      // More than a backlog may take. The compactions stand for etcd's automatic ones.
+      for (let round = 0; round < 5; round++) {
+        const revisions = await Promise.all(Array.from({ length: 500 }, publish))
+        await client.kv.compact(Math.max(...revisions), { physical: true })
+      }
+      expect(await topic.length()).toBeGreaterThan(1_200)
+      await new Mutex(client, 'lock').using(() => {})
+    },
+    300_000,
+  )
 
   test('old revisions are no reason to refuse a short queue', async () => {
     const client = open()
