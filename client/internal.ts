@@ -75,7 +75,16 @@ export {
   ADDITION_MAX,
   applyChange,
   applyWithdrawal,
+  type BucketCount,
   encodeRebase,
   type RelativeChange,
 } from './wire/rebase.js'
+export {
+  addPermits,
+  countPermits,
+  dropExpired,
+  findExpiry,
+  isWindowLog,
+  type WindowLog,
+} from './wire/sliding-window.js'
 export { LIMIT_NAMES } from './wire/user-limits.js'

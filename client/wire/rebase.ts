@@ -3,6 +3,14 @@
  * than the one that the client knew. Other servers ignore the description. See docs/internals/protocol.md.
  */
 
+import {
+  addPermits,
+  countPermits,
+  dropExpired,
+  isWindowLog,
+  type WindowLog,
+} from './sliding-window.js'
+
 /** Adds to an integer in decimal digits. */
 export interface Addition {
   readonly add: number
@@ -18,13 +26,34 @@ export interface Withdrawal {
   readonly orMissing?: true | undefined
 }
 
+/**
+ * A {@link Withdrawal} that must also fit into a sliding window. It has no `take`, so a leader of
+ * 0.6, which would not add it to the log, leaves the transaction as it is.
+ */
+export interface WindowWithdrawal extends Omit<Withdrawal, 'take'> {
+  readonly permits: number
+  readonly windowLimit: number
+  readonly windowMs: number
+}
+
+/** The part of a bucket that a withdrawal changes. */
+export interface BucketCount {
+  readonly tokens: number
+  /** Time when `tokens` was computed, in milliseconds since 1970. Invariant: never decreases. */
+  readonly atMs: number
+  /** The permits of the sliding window, on the same clock. */
+  readonly log?: WindowLog | undefined
+}
+
 /** A change that does not depend on the exact value before it. */
-export type RelativeChange = Addition | Withdrawal
+export type RelativeChange = Addition | Withdrawal | WindowWithdrawal
 
 /** Every `TxnRequest.rebase` starts with this. */
 export const REBASE_START = '{"replaces":'
 /** Integers below this cannot overflow in one addition, or in any part of it. */
 export const ADDITION_MAX = 2 ** 52
+/** A log of 21 entries fits into a value that the leader rewrites, and costs 5% of the rate. */
+const WINDOW_STEPS = 20
 
 /** @param replaces number of leading compares that a compare with the newer value replaces. */
 export function encodeRebase(replaces: number, change: RelativeChange): string {
@@ -44,17 +73,27 @@ export function applyChange(change: RelativeChange, current: string, intended: s
     return applies ? String(Number(current) + change.add) : undefined
   }
   const [bucket, next] = [JSON.parse(current), JSON.parse(intended)]
-  const { tokens, atMs } = bucket
+  const { tokens, atMs, log } = bucket
+  if ('permits' in change) next.log = log
   // A client that does not know the stored rates has chosen the wrong refill and the wrong lease.
   if (JSON.stringify(Object.assign(next, { tokens, atMs })) !== current) return undefined
   if (!Number.isFinite(tokens) || !Number.isFinite(atMs) || tokens < 0) return undefined
+  if (!isWindowLog(log ?? [])) return undefined
   Object.assign(next, applyWithdrawal(change, bucket))
+  if ('permits' in change && !(countPermits(next.log) <= change.windowLimit)) return undefined
   return next.tokens >= 0 ? JSON.stringify(next) : undefined
 }
 
-/** Returns a bucket's count after a withdrawal. It is negative if the bucket has too few tokens. */
-export function applyWithdrawal(change: Withdrawal, before: { tokens: number; atMs: number }) {
+/** Returns a bucket's count after a withdrawal, even one that exceeds the tokens or the window. */
+export function applyWithdrawal(
+  change: Withdrawal | WindowWithdrawal,
+  before: BucketCount,
+): BucketCount {
   const atMs = Math.max(before.atMs, change.atMs)
-  const refilled = before.tokens + (atMs - before.atMs) / change.msPerToken
-  return { tokens: Math.min(change.burst, refilled) - change.take, atMs }
+  const tokens = Math.min(change.burst, before.tokens + (atMs - before.atMs) / change.msPerToken)
+  if (!('permits' in change)) return { tokens: tokens - change.take, atMs }
+  const { permits, windowMs } = change
+  const live = dropExpired(before.log ?? [], windowMs, atMs)
+  const log = addPermits(live, permits, Math.floor(atMs), windowMs / WINDOW_STEPS)
+  return { tokens: tokens - permits, atMs, log }
 }

@@ -2,7 +2,7 @@
  * The short path to a permit: one transaction that depends on no earlier state of the bucket.
  *
  * It creates a full bucket less the tokens taken. If the key exists, the leader takes them from its value
- * instead (client/wire/rebase.ts). That fails if the bucket has too few tokens or other rates. Earlier
+ * instead (client/wire/rebase.ts). That fails if the bucket has too few permits or other rates. Earlier
  * responses only decide whether the path is worth trying.
  */
 
@@ -25,7 +25,16 @@ import { EXACT } from '../core/fairness/line.js'
 import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { getLeaseGroup } from '../core/session/lease-groups.js'
 import type { AtomicValue, AtomicValueChange } from '../counters/atomic-value.js'
-import { type Bucket, hasOnlyRate, msPerToken, type Rate } from './rate.js'
+import {
+  type Bucket,
+  countAvailable,
+  createCount,
+  createWithdrawal,
+  hasOnlyRate,
+  msPerToken,
+  type Rate,
+  type TokenCount,
+} from './rate.js'
 
 /** How long a client does without this path after it was denied a permission, in milliseconds. */
 const DENIED_MS = 600_000
@@ -41,7 +50,7 @@ const deniedAtMs = new ClientMap<number>()
 
 /** The short path of one rate limiter object. */
 export class DirectWithdrawal {
-  /** The tokens that the last write has left. 0 if the path would probably fail. */
+  /** The permits that the last write has left. 0 if the path would probably fail. */
   tokens: number
   /** Whether another object has written the key since this one's write before the last. */
   wasShared = false
@@ -50,8 +59,8 @@ export class DirectWithdrawal {
   readonly #value: AtomicValue
   readonly #name: string
   readonly #rate: Rate
-  /** The bucket's time after that write. */
-  #atMs = NEVER
+  /** The bucket after that write. */
+  #count: TokenCount | undefined
   /** When its response arrived, on the monotonic clock. */
   #receivedAtMs = 0
   /** The key's version after it, which counts the writes of all clients. NaN if unknown. */
@@ -77,7 +86,10 @@ export class DirectWithdrawal {
     if (nowMs - (deniedAtMs.get(client, '') ?? NEVER) < DENIED_MS || !takesWire(client))
       return false
     // The leader refills by the caller's wall clock, which must therefore not be behind.
-    return client.clock.wall() + CLOCK_SLACK_MS - this.#atMs >= nowMs - this.#receivedAtMs
+    return (
+      client.clock.wall() + CLOCK_SLACK_MS - (this.#count?.atMs ?? NEVER) >=
+      nowMs - this.#receivedAtMs
+    )
   }
 
   /**
@@ -92,14 +104,15 @@ export class DirectWithdrawal {
     options: RequestOptions,
   ): Promise<true | readonly OpResult[] | undefined> {
     const { client, linePrefix } = this.#value
-    const { limit, intervalMs, burst } = this.#rate
-    const tokenMs = msPerToken(this.#rate)
-    const leases = LeasePool.keeping(client, getLeaseGroup(client, this.#name), burst * tokenMs)
+    const rate = this.#rate
+    const keepMs = rate.burst * msPerToken(rate)
+    const leases = LeasePool.keeping(client, getLeaseGroup(client, this.#name), keepMs)
     const lease = leases.find(this.#value.key)?.id
     if (lease === undefined) return undefined
     const [key, atMs] = [toBytes(this.#value.key, 'key'), client.clock.wall()]
-    const created = { tokens: burst - take, atMs, limit, intervalMs, burst }
-    const change = { take, atMs, msPerToken: tokenMs, burst }
+    const change = createWithdrawal(rate, take, atMs)
+    const created = createCount(rate, atMs)
+    Object.assign(created, applyWithdrawal(change, created))
     const isMissing = { target: CompareTarget.MOD, key, modRevision: 0 }
     const request = {
       compare: this.#mustLook()
@@ -114,7 +127,8 @@ export class DirectWithdrawal {
       const response = await commitWire(client, request, options)
       if (!response.succeeded) return toTxnResult(response).responses
       const before = response.responses[0]?.responsePut?.prevKv
-      const after = before ? applyWithdrawal(change, JSON.parse(toText(before.value))) : created
+      const after: TokenCount = before ? JSON.parse(toText(before.value)) : created
+      if (before) Object.assign(after, applyWithdrawal(change, after))
       this.wasShared = (before?.modRevision ?? 0) !== this.revision
       this.#record(after, (before?.version ?? 0) + 1, response.header!.revision)
       this.#isUnreported = true
@@ -134,8 +148,7 @@ export class DirectWithdrawal {
   report(): void {
     if (!this.#isUnreported) return
     this.#isUnreported = false
-    const text = JSON.stringify({ tokens: this.tokens, atMs: this.#atMs, ...this.#rate })
-    this.#value.learnWrite(text, this.revision, this.#receivedAtMs)
+    this.#value.learnWrite(JSON.stringify(this.#count), this.revision, this.#receivedAtMs)
   }
 
   /** Leaves withdrawals to the usual path, until that reports one. */
@@ -153,13 +166,13 @@ export class DirectWithdrawal {
     if (Number.isNaN(version) || !hasOnlyRate(bucket, this.#rate)) this.tokens = 0
   }
 
-  #record({ tokens, atMs }: Pick<Bucket, 'tokens' | 'atMs'>, version: number, revision: number) {
+  #record(count: TokenCount, version: number, revision: number) {
     const nowMs = this.#value.client.clock.now()
     const gapMs = (nowMs - this.#receivedAtMs) / (version - this.#version)
     this.#isQuiet = version === 1 || gapMs >= QUIET_GAP_MS
-    this.tokens = tokens
+    this.tokens = countAvailable(count, this.#rate)
     this.revision = revision
-    this.#atMs = atMs
+    this.#count = count
     this.#receivedAtMs = nowMs
     this.#version = version
   }

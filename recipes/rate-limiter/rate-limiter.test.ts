@@ -11,6 +11,7 @@ import {
 import { RateLimiter, type RateLimiterOptions } from '../index.js'
 
 const PER_SECOND: RateLimiterOptions = { limit: 10, intervalMs: 1_000 }
+const BUCKET = { ...PER_SECOND, burst: 10 }
 
 let sim: RecipeSimulation
 let worker: Worker
@@ -71,6 +72,7 @@ afterEach(() => {
 
 describe('a rate limiter', () => {
   test('grants its burst at once, then permits at its rate', async () => {
+    limiter = new RateLimiter(worker.client, 'r', BUCKET)
     expect(await countGranted(limiter, 15)).toBe(10)
     expect(await sim.settle(limiter.available())).toBe(0)
     await sim.run(500)
@@ -80,6 +82,7 @@ describe('a rate limiter', () => {
   })
 
   test('serves waiting calls in order, even if they need several permits', async () => {
+    limiter = new RateLimiter(worker.client, 'r', BUCKET)
     await countGranted(limiter, 10)
     const beganAtMs = sim.now
     const order: string[] = []
@@ -229,7 +232,8 @@ describe('a change of the rate', () => {
     const other = new RateLimiter(sim.worker('b').client, 'r', PER_SECOND)
     await countGranted(other, 1)
     await sim.settle(limiter.setLimit({ limit: 3, intervalMs: 60_000 }))
-    expect(await countGranted(other, 10)).toBe(3)
+    // The permit from before still counts.
+    expect(await countGranted(other, 10)).toBe(2)
     expect(other.limit).toBe(3)
     await sim.run(300_000)
     expect(await countGranted(other, 10)).toBe(3)
@@ -260,18 +264,22 @@ describe('a change of the rate', () => {
     )
     expect(await sim.failure(limiter.take({ permits: 5 }))).toMatchObject({
       code: 'invalid-argument',
-      message: expect.stringMatching(/from 1 to 2, not 5\..* raise burst/),
+      message: expect.stringMatching(/from 1 to 2, not 5\..* raise limit/),
     })
   })
 })
 
-describe('clocks', () => {
+describe('the clocks of a token bucket', () => {
+  beforeEach(() => {
+    limiter = new RateLimiter(worker.client, 'r', BUCKET)
+  })
+
   /**
    * Returns how many permits are granted to two clients in the four seconds after the burst, if the
    * second client has this wall clock.
    */
   const grantedWith = async (wallOf: (ms: number) => number) => {
-    const other = new RateLimiter(clientAt('skewed', wallOf), 'r', PER_SECOND)
+    const other = new RateLimiter(clientAt('skewed', wallOf), 'r', BUCKET)
     await countGranted(limiter, 10)
     const granted = await sim.settle(
       Promise.all([acquireFor(limiter, 4_000), acquireFor(other, 4_000)]),

@@ -1,28 +1,51 @@
-/** The rate of a limiter, and the stored state of its token bucket. */
+/**
+ * The rate of a limiter, and its stored state: a token bucket, with the log of a sliding window.
+ *
+ * A permit needs a token, and room in the window if the rate has one. Permits that fit the window
+ * always fit a bucket of the same limit. The bucket then only counts for processes without a window.
+ */
 
-import { checkInteger, describeValue, invalidArgument } from '../../client/internal.js'
+import {
+  type BucketCount,
+  checkInteger,
+  countPermits,
+  describeValue,
+  dropExpired,
+  findExpiry,
+  invalidArgument,
+  isWindowLog,
+} from '../../client/internal.js'
 
 /** How many permits a rate limiter grants. */
 export interface RateLimit {
-  /** Number of permits granted per `intervalMs`. A positive number. */
+  /**
+   * Upper bound on the permits in any period of `intervalMs`, or their average in a token bucket. A
+   * positive number. A fraction makes the limiter a token bucket.
+   */
   readonly limit: number
   /** Time in which `limit` permits are granted, in milliseconds. A positive number. */
   readonly intervalMs: number
   /**
-   * Capacity of the bucket: the number of permits that can be granted at once after an idle period.
-   * At least 1. Default: `limit`, or 1 if `limit` is less.
+   * Makes the limiter a token bucket of this capacity: the number of permits that can be granted at
+   * once after an idle period. At least 1. Default: none. Up to `limit` can then be granted at once.
    */
   readonly burst?: number | undefined
 }
 
-/** A {@link RateLimit} with its default. */
-export type Rate = RateLimit & { readonly burst: number }
+/** A {@link RateLimit} with its defaults. */
+export interface Rate extends RateLimit {
+  readonly burst: number
+  /** Upper bound on the permits in the sliding window of `intervalMs`. Default: no window. */
+  readonly windowLimit?: number
+  /** How long a refusal blocks all calls, in milliseconds. The window is empty afterwards. Default: 0. */
+  readonly blockMs?: number
+}
 
-/** The tokens that are left for a rate. */
-export interface TokenCount extends Rate {
-  readonly tokens: number
-  /** Time when `tokens` was computed, in milliseconds since 1970. Invariant: never decreases. */
-  readonly atMs: number
+/** The permits that are left for a rate. */
+export interface TokenCount extends RateLimit, BucketCount {
+  readonly burst: number
+  /** End of a block, on the clock of `atMs`. */
+  readonly blockedUntilMs?: number | undefined
 }
 
 /**
@@ -36,15 +59,59 @@ export interface Bucket extends TokenCount {
   readonly windows?: readonly TokenCount[]
 }
 
-/** Checks a rate and adds its default. @throws {ConclaveError} `invalid-argument`. */
-export function resolveRate({ limit, intervalMs, burst }: RateLimit): Rate {
+/** Checks a rate and adds its defaults. @throws {ConclaveError} `invalid-argument`. */
+export function resolveRate({ limit, intervalMs, burst }: RateLimit, blockSize = 1): Rate {
   for (const [name, value] of Object.entries({ limit, intervalMs }))
     if (!isPositive(value))
       throw invalidArgument(
         `${name} must be a finite number greater than 0, not ${describeValue(value)}.`,
       )
   if (burst !== undefined) checkInteger(burst, 'burst', 1)
+  if (burst === undefined && blockSize === 1 && Number.isInteger(limit))
+    return { limit, intervalMs, burst: limit, windowLimit: limit }
   return { limit, intervalMs, burst: burst ?? Math.max(1, Math.floor(limit)) }
+}
+
+/** Returns the count of a rate that no call has used. */
+export function createCount({ limit, intervalMs, burst }: Rate, atMs: number): TokenCount {
+  return { tokens: burst, atMs, limit, intervalMs, burst }
+}
+
+/** Returns the count at a later time. */
+export function advanceCount<T extends TokenCount>(count: T, rate: Rate, elapsedMs: number): T {
+  // A spread is slow if other properties follow it.
+  const next: { -readonly [K in keyof TokenCount]: TokenCount[K] } = { ...count }
+  next.tokens = Math.min(rate.burst, count.tokens + (elapsedMs * rate.limit) / rate.intervalMs)
+  next.atMs += elapsedMs
+  if (count.log !== undefined) {
+    const log = dropExpired(count.log, rate.intervalMs, next.atMs)
+    next.log = log.length > 0 ? log : undefined
+  }
+  if (next.atMs >= (count.blockedUntilMs ?? Number.NaN)) next.blockedUntilMs = undefined
+  return next as T
+}
+
+/** Returns how many permits can be granted at the time of the count, including a fraction. */
+export function countAvailable(count: TokenCount, { windowLimit }: Rate): number {
+  if (count.blockedUntilMs !== undefined) return 0
+  if (windowLimit === undefined) return count.tokens
+  return Math.max(0, Math.min(count.tokens, windowLimit - countPermits(count.log ?? [])))
+}
+
+/** Returns the time from the count until this many permits can be granted, in milliseconds. */
+export function computeWaitMs(count: TokenCount, rate: Rate, permits: number): number {
+  const { tokens, atMs, log = [], blockedUntilMs = atMs } = count
+  const excess = countPermits(log) + permits - (rate.windowLimit ?? Number.POSITIVE_INFINITY)
+  const freeAtMs = excess > 0 ? (findExpiry(log, rate.intervalMs, excess) ?? atMs) : atMs
+  return Math.max((permits - tokens) * msPerToken(rate), freeAtMs - atMs, blockedUntilMs - atMs)
+}
+
+/** Returns a withdrawal in the form that the leader can apply. */
+export function createWithdrawal(rate: Rate, take: number, atMs: number) {
+  const { burst, windowLimit, intervalMs: windowMs } = rate
+  return windowLimit === undefined
+    ? { take, atMs, msPerToken: msPerToken(rate), burst }
+    : { permits: take, atMs, msPerToken: msPerToken(rate), burst, windowLimit, windowMs }
 }
 
 /** Returns the time in which one token accrues, in milliseconds. */
@@ -74,8 +141,14 @@ export function parseBucket(text: string): Bucket | undefined {
 }
 
 function isCount(count: TokenCount): boolean {
-  const { tokens, atMs } = count
-  return Number.isFinite(tokens) && tokens >= 0 && Number.isFinite(atMs) && isRate(count)
+  const { tokens, atMs, log = [] } = count
+  return (
+    isWindowLog(log) &&
+    Number.isFinite(tokens) &&
+    tokens >= 0 &&
+    Number.isFinite(atMs) &&
+    isRate(count)
+  )
 }
 
 function isRate({ limit, intervalMs, burst }: Rate): boolean {

@@ -4,12 +4,13 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { sleep } from '../../client/internal.js'
 import { FleetSimulation } from '../../test/support/simulated-cluster/fleet-simulation.js'
 import type { Worker } from '../../test/support/simulated-cluster/recipe-simulation.js'
+import { ConclaveThrottlerStorage } from '../adapters/nestjs/throttler-storage.js'
 import { Coordinator, RateLimiter } from '../index.js'
-import { countHit, type WindowRule } from './fixed-window.js'
 
 const HOURLY = { limit: 1, intervalMs: 3_600_000 }
-const RULE = { name: 'w', limit: 3, windowMs: 10_000, blockMs: 60_000 }
+const RULE = { limit: 3, windowMs: 10_000, blockMs: 60_000 }
 
+const storages = new WeakMap<object, ConclaveThrottlerStorage>()
 let sim: FleetSimulation
 let a: Worker
 let b: Worker
@@ -20,13 +21,21 @@ beforeEach(async () => {
 afterEach(() => sim.stop())
 
 const open = ({ client } = a, rate = HOURLY) => new RateLimiter(client, 'r', rate)
-const hit = ({ client }: Worker, rule: Partial<WindowRule> = {}) =>
-  countHit(client, { ...RULE, ...rule }, 30_000).then(({ hits }) => hits)
+const increment = ({ client }: Worker, rule: Partial<typeof RULE> = {}) => {
+  const { windowMs, limit, blockMs } = { ...RULE, ...rule }
+  if (!storages.has(client)) {
+    const app = new Coordinator({ service: 'web', instance: 'a', client })
+    storages.set(client, new ConclaveThrottlerStorage(app, { timeoutMs: 30_000 }))
+  }
+  return storages.get(client)!.increment('ann', windowMs, limit, blockMs, 'default')
+}
+const hit = (...args: Parameters<typeof increment>) =>
+  increment(...args).then((one) => one.totalHits)
 const tryAcquire = (limiter = open()) => sim.settle(limiter.tryAcquire())
 const exhaust = async () => expect([await tryAcquire(), await tryAcquire()]).toEqual([true, false])
 
 test('a permit takes one request, whoever has changed or deleted the bucket', async () => {
-  const rate = { limit: 100, intervalMs: 60_000 }
+  const rate = { limit: 100, intervalMs: 6_000 }
   const limiter = open(a, rate)
   await sim.settle(new RateLimiter(a.client, 'lease', rate).take())
   for (const [change, remaining] of [
@@ -41,8 +50,8 @@ test('a permit takes one request, whoever has changed or deleted the bucket', as
 })
 
 test.each([
-  ['a bucket', () => open().take({ timeoutMs: 500 })],
-  ['a window', () => hit(a)],
+  ['a limiter', () => open().take({ timeoutMs: 500 })],
+  ['a throttler', () => hit(a)],
 ])('a flood on %s takes one request a second', async (_, call) => {
   for (let i = 0; i < 5; i++) await sim.settle<unknown>(call())
   const flood = async () => {
@@ -54,8 +63,8 @@ test.each([
 })
 
 test.each([
-  ['a bucket', () => open().take()],
-  ['a window', () => hit(a)],
+  ['a limiter', () => open().take()],
+  ['a throttler', () => hit(a)],
 ])('a loop of refused calls on %s lets the event loop turn', async (_, call) => {
   for (let i = 0; i < 5; i++) await sim.settle<unknown>(call())
   const countUntilTurn = async () => {
@@ -115,7 +124,7 @@ describe('after a refusal', () => {
   })
 })
 
-describe('a fixed window', () => {
+describe("NestJS's throttler", () => {
   test.each(['conclave', 'etcd'] as const)('lets exactly its limit pass on %s', async (server) => {
     const fleet = await sim.addFleet(8, server)
     for (const blockMs of [0, 10_000, 0]) {
@@ -130,15 +139,31 @@ describe('a fixed window', () => {
     }
   })
 
-  test('starts again after its end or its block, and then leaves no key', async () => {
+  test('slides, starts again after its block, and then leaves no key', async () => {
     const counts = []
-    for (const [i, waitMs] of [0, 5_000, 5_000, 0, 0, 0, 30_000, 29_000, 1_000].entries()) {
+    for (const [i, waitMs] of [0, 5_000, 5_000, 0, 0, 0, 30_000, 29_000, 1_100].entries()) {
       await sim.run(waitMs)
       counts.push(await sim.settle(hit(i % 2 ? b : a)))
     }
-    expect(counts).toEqual([1, 2, 1, 2, 3, 4, 4, 4, 1])
+    expect(counts).toEqual([1, 2, 2, 3, 4, 4, 4, 4, 1])
     await sim.run(30_000)
     expect(await sim.keys()).toEqual(['warm'])
+  })
+
+  test.each([
+    [0, 6],
+    [60_000, 60],
+  ])('with a block of %i ms, says when to try again', async (blockMs, seconds) => {
+    const rule = { limit: 1, blockMs }
+    expect(await sim.settle(increment(a, rule))).toMatchObject({
+      isBlocked: false,
+      timeToExpire: 10,
+    })
+    await sim.run(4_000)
+    const refusal = await sim.settle(increment(b, rule))
+    expect(refusal).toMatchObject({ isBlocked: true, timeToBlockExpire: seconds })
+    await sim.run(seconds * 1_000)
+    expect(await sim.settle(hit(b, rule))).toBe(1)
   })
 
   test('keeps a known block through an outage', async () => {

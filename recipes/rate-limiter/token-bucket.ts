@@ -1,12 +1,12 @@
 /**
- * The key `<name>/bucket`, which holds the number of tokens left and the time of that count.
+ * The key `<name>/bucket`, which holds the tokens left, their time, and the sliding window's log.
  *
  * A client adds the tokens that have accrued since, takes what it needs, and writes the rest back
  * if the key is unchanged. One such update serves all concurrent calls on one client. A full bucket
- * equals a missing one, so the key expires once the bucket must have refilled.
+ * with an empty log equals a missing one, so the key expires once the bucket must have refilled.
  *
  * Rates that differ between processes, as during a deployment, share one count. Once a single client
- * uses two intervals, the second one gets a count of its own in the same key, a window. Otherwise
+ * uses two intervals, the second one gets a count of its own in the same key. Otherwise
  * "100 a second" would refill the tokens of "3 an hour".
  */
 
@@ -18,7 +18,7 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { getDelayClock } from '../../client/internal.js'
+import { applyWithdrawal, getDelayClock } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
 import { ClientMap } from '../core/client-map.js'
 import { FairAccess } from '../core/fairness/fair-access.js'
@@ -32,7 +32,12 @@ import {
 } from '../counters/atomic-value.js'
 import { DirectWithdrawal } from './direct-withdrawal.js'
 import {
+  advanceCount,
   type Bucket,
+  computeWaitMs,
+  countAvailable,
+  createCount,
+  createWithdrawal,
   hasOnlyRate,
   isSameRate,
   msPerToken,
@@ -56,6 +61,8 @@ export interface Demand {
   readonly minAfterConflict?: number
   /** It takes this many if they are left. */
   readonly max: number
+  /** Returns how many of these permits the caller can grant at once. A window gives it no others. */
+  fit?(permits: number): number
   /** Whether the caller waits for tokens. It paces itself, so each of its demands is sent. */
   readonly isWaiter?: boolean
   /** Whether the caller has stopped waiting. It then takes no tokens. */
@@ -80,7 +87,7 @@ interface Request {
  */
 const OTHER_RATE_KEEP_MS = 3_600_000
 const SAME_BUCKET_MS = 1_000
-/** Upper bound on the windows of a bucket. Further intervals share its own count. */
+/** Upper bound on the separate counts of a bucket. Further intervals share its own count. */
 const WINDOWS_MAX = 4
 
 const rates = new DifferingOptions(
@@ -88,8 +95,13 @@ const rates = new DifferingOptions(
   'Only a name of its own guarantees a limit in all processes. Give each limit its own name.',
 )
 
-/** The tokens that were left at `atMs`, on the clock for delays. */
-const refusals = new RecentRefusals<{ tokens: number; atMs: number; rate: Rate }>()
+/** A count that was current at `atMs`, on the clock for delays. */
+interface KnownCount {
+  readonly count: TokenCount
+  readonly atMs: number
+}
+
+const refusals = new RecentRefusals<{ known: KnownCount; rate: Rate }>()
 
 /** The requests on the short path, by their batch keys. */
 const directRequests = new ClientMap<Promise<unknown>>()
@@ -114,6 +126,8 @@ export class TokenBucket {
   readonly #rateText: string
   /** Whether this client has used the name with another rate too. */
   #hasOtherRates = false
+  /** The count when the bucket was last read or changed. */
+  #known: KnownCount | undefined
   /** The value that this object last tried to write, which it need not parse. */
   #written: { readonly text: string; readonly bucket: Bucket } | undefined
 
@@ -128,13 +142,18 @@ export class TokenBucket {
     this.#ownRate = rate
     this.#value = new AtomicValue(client, key, label)
     this.#direct = new DirectWithdrawal(this.#value, name, rate)
-    this.#batchKey = `${this.#rateText} ${key}`
+    this.#batchKey = `${this.#rateText} ${rate.windowLimit} ${rate.blockMs} ${key}`
   }
 
-  /** Returns the number of tokens, including a fraction. */
+  /** Returns the number of available permits, including a fraction. */
   async count(options: RequestOptions): Promise<number> {
     this.#direct.report()
-    return this.#selectCount(this.#refill(await this.#value.read(options))).tokens
+    return this.#countAvailable(this.#refill(await this.#value.read(options)))
+  }
+
+  /** Returns the time until this many permits are available by the last known count, in milliseconds. */
+  computeWaitMs(permits: number): number {
+    return this.#known ? computeWaitMs(this.#advance(this.#known), this.rate, permits) : 0
   }
 
   /** Describes a wait for tokens. {@link countIn} takes the results of its reads. */
@@ -142,13 +161,19 @@ export class TokenBucket {
     return {
       holdMs,
       reads: [op.get(this.#value.key)],
-      getDueMs: (results) => Math.max(0, 1 - this.countIn(results)) * msPerToken(this.rate),
+      getDueMs: (results, firstHoldMs) => {
+        const available = this.countIn(results)
+        // The first in line takes tokens one by one, but the permits of a window all at once.
+        const hasWindow = this.rate.windowLimit !== undefined
+        const needed = hasWindow ? Math.max(1, Math.round(firstHoldMs / msPerToken(this.rate))) : 1
+        return available < needed ? Math.max(0, this.computeWaitMs(needed)) : 0
+      },
     }
   }
 
   /** Like {@link count}, from the results of another request. */
   countIn(results: readonly OpResult[]): number {
-    return this.#selectCount(this.#refill(this.#value.learn(results))).tokens
+    return this.#countAvailable(this.#refill(this.#value.learn(results)))
   }
 
   /** Deletes the key. */
@@ -162,12 +187,18 @@ export class TokenBucket {
     this.#direct.suspend()
     await this.#value.update((state) => {
       const bucket = this.#refill(state)
-      const { tokens: left, atMs } = this.#selectCount(bucket)
+      const { tokens: left, atMs, log } = this.#selectCount(bucket)
       // An idle bucket is full at any rate.
       const isFull = left === this.rate.burst
       const tokens = isFull ? override.burst : Math.min(left, override.burst)
       return {
-        text: JSON.stringify({ ...bucket, tokens, atMs: Math.max(atMs, bucket.atMs), override }),
+        text: JSON.stringify({
+          ...bucket,
+          tokens,
+          atMs: Math.max(atMs, bucket.atMs),
+          log,
+          override,
+        }),
       }
     }, waiting)
     this.rate = override
@@ -192,7 +223,7 @@ export class TokenBucket {
     return !TokenBucket.#batches.isBusy(client, key) && !directRequests.has(client, key)
   }
 
-  /** Takes tokens on the short path. Returns how many are left; undefined if it has taken none. */
+  /** Takes tokens on the short path. Returns how many are left; undefined if none may be granted. */
   async takeDirectly(tokens: number, options: RequestOptions): Promise<number | undefined> {
     const client = this.#client
     const start = startRequest(client, this.#name)
@@ -205,8 +236,8 @@ export class TokenBucket {
       directRequests.delete(client, this.#batchKey)
     }
     this.rate = this.#ownRate
-    if (this.#direct.wasShared) this.sharedAtMs = getDelayClock(client.clock).now()
-    return this.#direct.tokens
+    if (this.#direct.wasShared) this.sharedAtMs = this.#nowMs
+    return this.#haveExpired(start.atMs) ? undefined : this.#direct.tokens
   }
 
   /** Prepares {@link take} to go on from a failed request of the short path, without a read. */
@@ -214,10 +245,7 @@ export class TokenBucket {
     const client = this.#client
     this.#direct.suspend()
     const bucket = this.#refill(this.#value.learn(results))
-    const { tokens } = this.#selectCount(bucket)
-    const atMs = getDelayClock(client.clock).now()
-    if (tokens < needed)
-      refusals.set(client, this.#batchKey, { start, atMs, tokens, rate: this.rate })
+    if (this.#countAvailable(bucket) < needed) this.#recordRefusal(start)
     // Nothing in the bucket explains the failure, so another client may be waiting for its turn.
     else if (hasOnlyRate(bucket, this.#ownRate))
       FairAccess.of(client, this.#value.linePrefix).recordLoss()
@@ -227,16 +255,24 @@ export class TokenBucket {
     if (rates.record(this.#client, this.#name, this.#rateText)) this.#hasOtherRates = true
   }
 
+  #recordRefusal(start: RequestStart): void {
+    refusals.set(this.#client, this.#batchKey, { start, known: this.#known!, rate: this.rate })
+  }
+
   /**
-   * Returns the number of tokens if a recent refusal shows that there are fewer than `needed`.
+   * Returns the number of permits if a recent refusal shows that there are fewer than `needed`.
    * Other processes can only have taken more since.
+   *
+   * @param isAnyAge whether an old refusal will do, although a reset may have followed it.
    */
-  findShortage(needed: number): number | undefined {
-    const refusal = refusals.getValid(this.#client, this.#batchKey)
+  findShortage(needed: number, isAnyAge = false): number | undefined {
+    const refusal = refusals[isAnyAge ? 'get' : 'getValid'](this.#client, this.#batchKey)
     if (refusal === undefined) return undefined
     this.rate = refusal.rate
-    const elapsedMs = getDelayClock(this.#client.clock).now() - refusal.atMs
-    const tokens = refusal.tokens + elapsedMs / msPerToken(this.rate)
+    this.#known = refusal.known
+    const count = this.#advance(refusal.known)
+    if (this.#startsBlock(count)) return undefined
+    const tokens = countAvailable(count, this.rate)
     return tokens < needed ? tokens : undefined
   }
 
@@ -251,10 +287,13 @@ export class TokenBucket {
     const tokens = this.findShortage(least)
     if (tokens === undefined) await this.#askCluster(demands)
     else {
-      distribute(tokens, demands, false)
+      distribute(tokens, demands, this.rate, false)
       await yieldSometimes(this.#client)
     }
-    for (const { bucket } of requests) bucket.rate = this.rate
+    for (const { bucket } of requests) {
+      bucket.rate = this.rate
+      bucket.#known = this.#known
+    }
   }
 
   async #askCluster(demands: readonly Demand[]): Promise<void> {
@@ -263,20 +302,39 @@ export class TokenBucket {
     this.#direct.suspend()
     // After a refusal, another one is likely, and a read costs the cluster less than a write.
     if (refusals.get(client, this.#batchKey) === undefined) this.#value.assumeMissing()
-    const change = await this.#withdraw(demands)
+    let change = await this.#withdraw(demands)
+    // Only once, since a cluster may always take longer than a very short interval.
+    if (change.before !== change.after && this.#haveExpired(this.#known!.atMs))
+      change = await this.#withdraw(demands)
     const { before, after } = change
-    const atMs = getDelayClock(client.clock).now()
-    if (before.modRevision !== this.#direct.revision) this.sharedAtMs = atMs
+    if (before.modRevision !== this.#direct.revision) this.sharedAtMs = this.#nowMs
     const last = demands.at(-1)!
     if (before !== after) {
       const bucket = this.#decode(after.text!)!
       this.#direct.recordChange(change, bucket)
-      const shift = this.#selectCount(bucket).tokens - last.left
+      const [count, guess] = [this.#selectCount(bucket), this.#known!]
+      // The leader keeps a later time that another process has written.
+      this.#known = { count, atMs: count.atMs > guess.count.atMs ? this.#nowMs : guess.atMs }
+      const shift = countAvailable(count, this.rate) - last.left
       for (const demand of demands) demand.left = Math.max(0, demand.left + shift)
     }
     if (last.taken > 0 && refusals.getValid(client, this.#batchKey) === undefined)
       refusals.delete(client, this.#batchKey)
-    else refusals.set(client, this.#batchKey, { start, atMs, tokens: last.left, rate: this.rate })
+    else this.#recordRefusal(start)
+  }
+
+  /**
+   * Whether permits that were requested at this time have left the window. The responses to all
+   * requests of an outage come at once, and granting such permits would exceed the limit.
+   */
+  #haveExpired(requestedAtMs: number): boolean {
+    const { windowLimit, intervalMs } = this.rate
+    return windowLimit !== undefined && this.#nowMs - requestedAtMs >= intervalMs
+  }
+
+  /** Whether a refusal at this count has to store a block. */
+  #startsBlock({ blockedUntilMs }: TokenCount): boolean {
+    return Boolean(this.rate.blockMs) && blockedUntilMs === undefined
   }
 
   #withdraw(demands: readonly Demand[]): Promise<AtomicValueChange> {
@@ -285,17 +343,25 @@ export class TokenBucket {
     return updateExpiring(this.#value, this.#name, (state, findLease) => {
       const bucket = this.#refill(state)
       const count = this.#selectCount(bucket)
-      const take = distribute(count.tokens, demands, hasLost)
-      if (take === 0) return undefined
-      const lease = findLease(Math.max(keepMs, this.#computeKeepMs(bucket)))
+      const { rate } = this
+      const take = distribute(countAvailable(count, rate), demands, rate, hasLost)
+      const isRefused = (demand: Demand) => demand.taken === 0 && !demand.isAbandoned()
+      const blockMs = this.#startsBlock(count) && demands.some(isRefused) ? rate.blockMs! : 0
+      if (take === 0 && blockMs === 0) return undefined
+      const lease = findLease(Math.max(keepMs, blockMs, this.#computeKeepMs(bucket)))
       if (lease === undefined) return undefined
       // Only a conflict leads to another call after this one, unless the key was assumed missing.
       hasLost ||= Number.isFinite(state.receivedAtMs)
+      const changes =
+        blockMs > 0
+          ? { log: undefined, blockedUntilMs: count.atMs + blockMs }
+          : applyWithdrawal(createWithdrawal(rate, take, count.atMs), count)
+      // The leader can only apply a withdrawal to the bucket's own count.
+      const isRelative = count === bucket && blockMs === 0
       return {
-        text: this.#encode(this.#setCount(bucket, count.tokens - take, count.atMs)),
+        text: this.#encode(this.#setCount(bucket, { ...count, ...changes })),
         lease,
-        // The leader can only apply a withdrawal to the bucket's own count.
-        relative: count === bucket ? this.#describeWithdrawal(take, bucket, state) : undefined,
+        relative: isRelative ? this.#describeWithdrawal(take, bucket, state) : undefined,
         also: demands.flatMap((demand) => demand.also?.(demand.taken) ?? []),
       }
     })
@@ -309,10 +375,11 @@ export class TokenBucket {
     const atMs = isOld ? clock.wall() : refilled.atMs
     const isLikeNew =
       refilled.tokens === burst &&
+      refilled.log === undefined &&
       refilled.atMs < atMs + SAME_BUCKET_MS &&
       hasOnlyRate(refilled, this.#ownRate)
     const orMissing = (isOld && isLikeNew) || undefined
-    return { take, atMs, msPerToken: msPerToken(this.rate), burst, orMissing }
+    return Object.assign(createWithdrawal(this.rate, take, atMs), { orMissing })
   }
 
   #encode(bucket: Bucket): string {
@@ -335,7 +402,7 @@ export class TokenBucket {
   }
 
   /**
-   * Adds the tokens that have accrued since the bucket was written.
+   * Adds the tokens that have accrued since the bucket was written, and drops expired permits.
    *
    * The elapsed time is the greater of two measurements: by the wall clock since `atMs`, and by the
    * monotonic clock since this client first saw this state, which never exceeds the true time. A
@@ -347,54 +414,68 @@ export class TokenBucket {
     const wallMs = clock.wall()
     const own = this.#ownRate
     const bucket: Bucket | undefined =
-      text === undefined ? { tokens: own.burst, atMs: wallMs, ...own } : this.#decode(text)
+      text === undefined ? createCount(own, wallMs) : this.#decode(text)
     if (bucket === undefined)
       throw new ConclaveError(
         'invalid-value',
         `${this.#label} cannot read its key '${this.#value.key}': the value is not a token bucket. Delete the key, or choose another name.`,
       )
     this.rate = bucket.override ?? own
-    if (text === undefined) return bucket
-    const count = this.#selectCount(bucket)
-    if (count === bucket && this.#needsWindow(bucket)) {
-      const added = { tokens: own.burst, atMs: wallMs, ...own }
-      return { ...bucket, windows: [...(bucket.windows ?? []), added] }
-    }
-    const elapsedMs = Math.max(0, wallMs - count.atMs, clock.now() - receivedAtMs)
-    const tokens = Math.min(this.rate.burst, count.tokens + elapsedMs / msPerToken(this.rate))
-    return this.#setCount(bucket, tokens, count.atMs + elapsedMs)
+    const stored = this.#selectCount(bucket)
+    const isAdded = stored === bucket && this.#needsOwnCount(bucket)
+    const elapsedMs = Math.max(0, wallMs - stored.atMs, clock.now() - receivedAtMs)
+    const count = isAdded
+      ? createCount(own, wallMs)
+      : advanceCount(stored, this.rate, text === undefined ? 0 : elapsedMs)
+    this.#known = { count, atMs: this.#nowMs }
+    if (isAdded) return { ...bucket, windows: [...(bucket.windows ?? []), count] }
+    return this.#setCount(bucket, count)
   }
 
-  #needsWindow({ override, intervalMs, windows }: Bucket): boolean {
+  #advance({ count, atMs }: KnownCount): TokenCount {
+    return advanceCount(count, this.rate, this.#nowMs - atMs)
+  }
+
+  #countAvailable(bucket: Bucket): number {
+    return countAvailable(this.#selectCount(bucket), this.rate)
+  }
+
+  get #nowMs(): number {
+    return getDelayClock(this.#client.clock).now()
+  }
+
+  #needsOwnCount({ override, intervalMs, windows }: Bucket): boolean {
     if (!this.#hasOtherRates || override !== undefined) return false
     return intervalMs !== this.#ownRate.intervalMs && (windows?.length ?? 0) < WINDOWS_MAX
   }
 
-  /** Returns the window for this object's interval, or else the bucket. */
+  /** Returns the separate count for this object's interval, or else the bucket. */
   #selectCount(bucket: Bucket): TokenCount {
     if (bucket.override !== undefined) return bucket
     return bucket.windows?.find((one) => one.intervalMs === this.#ownRate.intervalMs) ?? bucket
   }
 
   /** Returns a copy of the bucket in which this object's count has changed. */
-  #setCount(bucket: Bucket, tokens: number, atMs: number): Bucket {
+  #setCount(bucket: Bucket, changed: TokenCount): Bucket {
     const count = this.#selectCount(bucket)
-    // A spread is slow if other properties follow it.
-    const changed = { ...count }
-    changed.tokens = tokens
-    changed.atMs = atMs
     if (count === bucket) return changed
     return { ...bucket, windows: bucket.windows!.map((one) => (one === count ? changed : one)) }
   }
 }
 
 /** Sets the answers of the demands, oldest first. Returns how many tokens they take. */
-function distribute(tokens: number, demands: readonly Demand[], hasLost: boolean): number {
+function distribute(
+  tokens: number,
+  demands: readonly Demand[],
+  rate: Rate,
+  hasLost: boolean,
+): number {
   let total = 0
   for (const demand of demands) {
     const left = tokens - total
     const min = (hasLost && demand.minAfterConflict) || demand.min
     demand.taken = left < min || demand.isAbandoned() ? 0 : Math.min(Math.floor(left), demand.max)
+    if (demand.fit && rate.windowLimit !== undefined) demand.taken = demand.fit(demand.taken)
     demand.left = left - demand.taken
     total += demand.taken
   }

@@ -12,7 +12,8 @@ import {
 import type { Coordinator } from '../../coordinator/coordinator.js'
 import { CoordinatorKeys, encodeName } from '../../coordinator/keys.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../../core/errors.js'
-import { countHit, type WindowCount, type WindowRule } from '../../rate-limiter/fixed-window.js'
+import { runOperation } from '../../core/waiting/operation.js'
+import { TokenBucket } from '../../rate-limiter/token-bucket.js'
 
 /** Options for {@link ConclaveThrottlerStorage}. */
 export interface ConclaveThrottlerStorageOptions {
@@ -37,9 +38,8 @@ const logger = new Logger('Conclave')
 /**
  * Lets all replicas of a service share the counts and blocks of `@nestjs/throttler` 6.
  *
- * It counts in a fixed window that starts with a visitor's first request. Nest's own storage lets
- * each request expire by itself, so its window slides. A new window starts after a block. With
- * `blockDuration: 0`, the visitor waits only until its window ends.
+ * It counts in a sliding window, as Nest's own storage does. The window is empty after a block. With
+ * `blockDuration: 0`, the visitor waits only until its oldest request has left the window.
  *
  * A changed `limit` applies to running windows, but lifts no block. A changed `ttl` starts new
  * windows, without the old blocks.
@@ -86,26 +86,39 @@ export class ConclaveThrottlerStorage {
     isBlocked: boolean
     timeToBlockExpire: number
   }> {
-    const windowMs = readSetting(ttl, 'ttl')
-    const rule = {
-      windowMs,
-      limit: readSetting(limit, 'limit'),
-      blockMs: readSetting(blockDuration, 'blockDuration'),
-      name: `${this.#path},${encodeName([throttlerName, windowMs, key])}`,
+    const intervalMs = readSetting(ttl, 'ttl')
+    const windowLimit = readSetting(limit, 'limit')
+    const blockMs = readSetting(blockDuration, 'blockDuration')
+    const name = `${this.#path},${encodeName([throttlerName, intervalMs, key])}`
+    // The tokens never run out, so only the window counts, and its limit may differ between calls.
+    const rate = { limit: SETTING_MAX, burst: SETTING_MAX, intervalMs, windowLimit, blockMs }
+    const label = `The limit '${name}'`
+    const bucket = new TokenBucket(this.#app.client, name, label, rate)
+    const answer = intervalMs === 0 ? undefined : await this.#take(bucket, label)
+    const { taken = 1, left = windowLimit } = answer ?? {}
+    const isBlocked = taken === 0
+    const seconds = Math.max(1, Math.ceil(bucket.computeWaitMs(left + 1) / 1_000))
+    return {
+      totalHits: isBlocked ? windowLimit + 1 : windowLimit - left,
+      timeToExpire: seconds,
+      isBlocked,
+      timeToBlockExpire: isBlocked ? seconds : 0,
     }
-    const { hits = 0, endsAtMs = 0 } = (await this.#count(rule)) ?? {}
-    const seconds = Math.max(1, Math.ceil((endsAtMs - this.#app.client.clock.wall()) / 1_000))
-    const isBlocked = hits > rule.limit
-    const timeToBlockExpire = isBlocked ? seconds : 0
-    return { totalHits: hits, timeToExpire: seconds, isBlocked, timeToBlockExpire }
   }
 
   /** Returns undefined if the request passes without being counted. */
-  async #count(rule: WindowRule): Promise<WindowCount | undefined> {
-    if (rule.windowMs === 0) return undefined
+  async #take(bucket: TokenBucket, label: string) {
+    const wait = { timeoutMs: this.#timeoutMs }
     try {
-      return await countHit(this.#app.client, rule, this.#timeoutMs)
+      return await runOperation(this.#app.client, { label }, wait, async (waiting) => {
+        const demand = { min: 1, max: 1, isAbandoned: () => waiting.hasEnded, taken: 0, left: 0 }
+        await waiting.race(bucket.take(demand), 0)
+        waiting.throwIfEnded()
+        return demand
+      })
     } catch (cause) {
+      // An outage does not end a block.
+      if (bucket.findShortage(1, true) !== undefined) return { taken: 0, left: 0 }
       if (!isTransient(cause) && !isOutcomeUnknown(cause) && !hasCode(cause, 'no-space'))
         throw cause
       this.#warn(cause)

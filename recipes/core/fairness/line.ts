@@ -27,8 +27,8 @@ export interface TurnRequest {
   readonly keepMsMax?: number
   /** Reads to make in the request that finds that the turn has come. */
   readonly reads?: readonly Op[]
-  /** Tells from their results how long the first client still has to wait, in milliseconds. */
-  readonly getDueMs?: (results: readonly OpResult[]) => number
+  /** Tells from their results and its `holdMs` how long the first client still has to wait, in milliseconds. */
+  readonly getDueMs?: (results: readonly OpResult[], holdMs: number) => number
   /** Whether the write is a relative change. Other such changes then need not wait for it. */
   readonly isRelative?: boolean
 }
@@ -78,8 +78,12 @@ export class Line {
       const { first, inFront, count, revision, results } = found
       if (inFront.length === 0) return results
       this.hadOthers = true
-      const dueMs = request.getDueMs?.(results)
-      this.#noteFirst(first, dueMs)
+      const statedMs = Number(first.text()) || 0
+      const dueMs = request.getDueMs?.(results, statedMs)
+      this.#noteFirst(
+        first,
+        dueMs === undefined ? statedMs : Math.max(dueMs, Math.min(statedMs, dueMs + GRACE_MS)),
+      )
       // The second in line removes the first. If it has not, more than one client is gone.
       const isSecond = inFront.length === 1
       if (this.#getLeftMs() + (isSecond ? 0 : GRACE_MS) <= 0) await this.#remove(first, !isSecond)
@@ -164,8 +168,7 @@ export class Line {
     }
   }
 
-  #noteFirst(kv: KeyValue, dueMs = Number.POSITIVE_INFINITY): void {
-    const holdMs = Math.min(Number(kv.text()) || 0, dueMs + GRACE_MS)
+  #noteFirst(kv: KeyValue, holdMs = Number(kv.text()) || 0): void {
     const [place, untilMs] = [kv.createRevision, this.#client.clock.now() + holdMs + GRACE_MS]
     if (place !== this.#first?.place || untilMs < this.#first.untilMs)
       this.#first = { place, untilMs }

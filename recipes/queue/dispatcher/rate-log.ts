@@ -10,17 +10,21 @@
  */
 
 import { type Clock, type Keyspace, type KeyValue, type Op, op } from '../../../client/index.js'
-import { getDelayClock } from '../../../client/internal.js'
+import {
+  addPermits,
+  countPermits,
+  dropExpired,
+  findExpiry,
+  getDelayClock,
+  type WindowLog,
+} from '../../../client/internal.js'
 import { getEnding } from '../store/keys.js'
 import { parseWorkerReport, type WorkerReport } from '../store/messages.js'
 import { createNonce, encodeRecord, parseRecord } from '../store/records.js'
 import type { DispatcherContext } from './context.js'
 import { readTimer, startTimer, TIMER_MS_MAX } from './lease-timer.js'
 
-/**
- * Claims that are closer than this share of the interval have one entry. That keeps the log at
- * about 50 entries for any limit, and makes a claim count up to 2% too long.
- */
+/** The window's step, as a share of the interval. A claim counts up to that much too long. */
 const ENTRY_SHARE = 0.02
 
 /** The number of items on offer to a worker, and `claimed` of its last known report. */
@@ -58,8 +62,8 @@ export class RateLog {
   /** Whether a successor would count more, or for longer, than this log does. */
   isStoreOutdated = false
   readonly #context: DispatcherContext
-  /** Oldest first, on the monotonic clock. */
-  readonly #entries: { readonly firstMs: number; lastMs: number; count: number }[] = []
+  /** On the monotonic clock. */
+  #entries: WindowLog = []
   #hasWritten = false
   #timer: { readonly id: string; readonly startMs: number } | undefined
 
@@ -113,27 +117,22 @@ export class RateLog {
 
   /** Time until the oldest claim stops counting, in milliseconds. */
   get nextFreeInMs(): number {
-    return (this.#entries[0]?.lastMs ?? Number.POSITIVE_INFINITY) + this.#intervalMs - this.#nowMs
+    return (
+      (findExpiry(this.#entries, this.#intervalMs, 1) ?? Number.POSITIVE_INFINITY) - this.#nowMs
+    )
   }
 
   /** Returns how many items may be on offer now. */
   countFree(): number {
     const { rate } = this.#context.limits
-    while (this.nextFreeInMs <= 0) this.#entries.shift()
-    return this.#entries.reduce(
-      (free, { count }) => free - count,
-      rate?.limit ?? Number.POSITIVE_INFINITY,
-    )
+    this.#entries = dropExpired(this.#entries, this.#intervalMs, this.#nowMs)
+    return (rate?.limit ?? Number.POSITIVE_INFINITY) - countPermits(this.#entries)
   }
 
   add(count: number, atMs = this.#nowMs): void {
     if (count === 0 || this.#intervalMs === 0) return
     this.#timer = undefined
-    const last = this.#entries.at(-1)
-    if (last && atMs - last.firstMs < ENTRY_SHARE * this.#intervalMs) {
-      last.count += count
-      last.lastMs = atMs
-    } else this.#entries.push({ firstMs: atMs, lastMs: atMs, count })
+    this.#entries = addPermits(this.#entries, count, atMs, ENTRY_SHARE * this.#intervalMs)
   }
 
   /** Returns the operations that store the log, with the items on offer. */
@@ -150,10 +149,7 @@ export class RateLog {
     const offered = offers.reduce((sum, [, count]) => sum + count, 0)
     // The offers count until the log is stored without them.
     this.isStoreOutdated = offered > 0
-    const claims = this.#entries.map(({ lastMs, count }) => [
-      Math.floor(this.#nowMs - lastMs),
-      count,
-    ])
+    const claims = this.#entries.map(([lastMs, count]) => [Math.floor(this.#nowMs - lastMs), count])
     const timer = this.#timer && {
       id: this.#timer.id,
       passedMs: Math.ceil(this.#nowMs - this.#timer.startMs),

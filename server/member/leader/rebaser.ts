@@ -1,5 +1,5 @@
 /**
- * Lets many clients change one counter or token bucket without conflicts (client/wire/rebase.ts).
+ * Lets many clients change one counter or rate limit without conflicts (client/wire/rebase.ts).
  *
  * Before the leader appends such a transaction, it predicts the value that the key will have by
  * then, and rewrites the transaction to a compare-and-swap from that value. The log thus holds only

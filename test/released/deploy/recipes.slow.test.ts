@@ -59,6 +59,16 @@ describeReleased('a Coordinator', () => {
       await expect(call).rejects.toMatchObject({ code: 'busy' })
     })
 
+    test('shares the permits and the override of a limiter', async () => {
+      const rate = { limit: 4, intervalMs: 3_600_000 }
+      const [first, second] = (await startBoth()).map((app) => app.limiter('mails', rate))
+      const take = async (one: typeof first) => (await one!.take()).remaining
+      expect([await take(first), await take(second), await take(first)]).toEqual([3, 2, 1])
+      await first!.setLimit({ ...rate, limit: 7 })
+      expect([await second!.tryAcquire(), await second!.tryAcquire()]).toEqual([true, false])
+      expect(second!.limit).toBe(7)
+    })
+
     test('shares a semaphore, a limiter, a configuration and a topic', async () => {
       const [first, second] = await startBoth()
       const permit = await first.semaphore(NAME, { limit: 1 }).acquire()
