@@ -35,7 +35,7 @@ const tryAcquire = (limiter = open()) => sim.settle(limiter.tryAcquire())
 const exhaust = async () => expect([await tryAcquire(), await tryAcquire()]).toEqual([true, false])
 
 test('a permit takes one request, whoever has changed or deleted the bucket', async () => {
-  const rate = { limit: 100, intervalMs: 6_000 }
+  const rate = { limit: 100, intervalMs: 60_000 }
   const limiter = open(a, rate)
   await sim.settle(new RateLimiter(a.client, 'lease', rate).take())
   for (const [change, remaining] of [

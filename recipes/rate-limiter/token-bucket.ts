@@ -164,8 +164,8 @@ export class TokenBucket {
       getDueMs: (results, firstHoldMs) => {
         const available = this.countIn(results)
         // The first in line takes tokens one by one, but the permits of a window all at once.
-        const hasWindow = this.rate.windowLimit !== undefined
-        const needed = hasWindow ? Math.max(1, Math.round(firstHoldMs / msPerToken(this.rate))) : 1
+        const permits = Math.max(1, Math.round(firstHoldMs / msPerToken(this.rate)))
+        const needed = Math.min(permits, this.rate.windowLimit ?? 1)
         return available < needed ? Math.max(0, this.computeWaitMs(needed)) : 0
       },
     }
