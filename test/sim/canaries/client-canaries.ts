@@ -58,8 +58,8 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/rate-limiter/direct-withdrawal.js',
-        find: 'change = { take,',
-        replace: 'change = { take: 1,',
+        find: 'createWithdrawal(rate, take, atMs)',
+        replace: 'createWithdrawal(rate, 1, atMs)',
       },
     ],
     focus: { safetyMs: 10_000, faults: {}, weights: { crowds: 10, registers: 1 } },
