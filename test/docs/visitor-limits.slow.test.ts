@@ -42,7 +42,7 @@ function load(code = '') {
 
 /** The limiter counts by the hour, so that no permit accrues during the test. */
 async function createMiddleware(framework: string, app: Coordinator, options: Options) {
-  const code = findExample(framework).replace('60_000', '100 * 3_600_000')
+  const code = findExample(framework).replace('60_000', '3_600_000')
   return (await load(code.replace('500', `${options.timeoutMs}`))).limitVisitors(app, options)
 }
 
