@@ -66,6 +66,15 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     seedsMax: 20,
   },
   {
+    name: 'limit-is-an-average',
+    description: 'A limiter without a burst is a token bucket, which refills while it is emptied.',
+    patches: [
+      { file: 'recipes/rate-limiter/rate.js', find: ', windowLimit: limit }', replace: ' }' },
+    ],
+    focus: { safetyMs: 10_000, faults: {}, weights: { crowds: 10, registers: 1 } },
+    seedsMax: 20,
+  },
+  {
     name: 'resume-without-write',
     description:
       'A resumed key is not written again, so the late release of the dead process deletes it.',

@@ -3,7 +3,8 @@
  *
  * - *A1*: a rate limiter that does not refill grants no more than its burst;
  * - *A2*: once all work on a name is finished and closed, every key under it has a lease;
- * - *A3*: an item spends an attempt only when its handler throws, unless a service was in trouble.
+ * - *A3*: an item spends an attempt only when its handler throws, unless a service was in trouble;
+ * - *A4*: a rate limiter without a burst grants no more than its limit in any interval.
  */
 
 import { EventType } from '../../../client/wire/generated/kv.js'
@@ -12,6 +13,9 @@ import type { Violation } from './operation.js'
 
 /** The burst of every rate limiter in the records. */
 export const LIMITER_BURST = 40
+
+/** The rate of the limiter with a sliding window. */
+export const WINDOW_RATE = { limit: 10, intervalMs: 2_000 }
 
 /** A call to the handler of a service that is deployed again and again. */
 export interface HandlerCall {
@@ -25,6 +29,10 @@ export interface HandlerCall {
 export class ApplicationMaterial {
   /** Number of permits that each rate limiter has granted. */
   readonly permits = new Map<string, number>()
+  /** The call of each permit that the window has granted, in true time. */
+  readonly windowPermits: { askedMs: number; answeredMs: number }[] = []
+  /** The range of its callers' wall clocks less the true time, in milliseconds. */
+  readonly wallOffsets = { minMs: Number.POSITIVE_INFINITY, maxMs: Number.NEGATIVE_INFINITY }
   readonly finishedNames: string[] = []
   readonly handlerCalls: HandlerCall[] = []
   /** Whether a service has lost its session, or a request, or could not close in time. */
@@ -41,9 +49,23 @@ export function checkApplications(
     .map(([name, permits]) => ({ rule: 'application A1', message: `${name} granted ${permits}` }))
   return [
     ...excess,
+    ...findFullWindow(material),
     ...findLeftovers(material.finishedNames, events),
     ...(material.hadTrouble ? [] : findSpentAttempts(material.handlerCalls)),
   ]
+}
+
+function findFullWindow({ windowPermits, wallOffsets }: ApplicationMaterial): Violation[] {
+  // Monotonic clocks may run fast, and wall clocks differ.
+  const spanMs = 0.75 * WINDOW_RATE.intervalMs - (wallOffsets.maxMs - wallOffsets.minMs)
+  for (const { askedMs } of windowPermits) {
+    const { length } = windowPermits.filter(
+      (one) => one.askedMs >= askedMs && one.answeredMs < askedMs + spanMs,
+    )
+    if (length > WINDOW_RATE.limit)
+      return [{ rule: 'application A4', message: `${length} permits from ${askedMs} ms on` }]
+  }
+  return []
 }
 
 function findLeftovers(names: readonly string[], events: readonly ModelEvent[]): Violation[] {

@@ -2,7 +2,7 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import { Mutex, RateLimiter, Semaphore, type WaitOptions } from '../../../recipes/index.js'
-import { LIMITER_BURST } from '../checkers/application-rules.js'
+import { LIMITER_BURST, WINDOW_RATE } from '../checkers/application-rules.js'
 import type { SeededRandom } from '../random.js'
 import { HoldRecorder } from './hold-recorder.js'
 import { SessionProvider } from './session-provider.js'
@@ -61,11 +61,27 @@ class Crowds implements Workload {
       blockSize: this.#random.between(1, 2),
     })
     const permits = this.#random.between(1, 3)
+    if (permits === 1) await this.#takeFromWindow()
     const options = { ...this.#options, ...(isAlone && { signal: undefined }), permits }
     if (this.#random.chance(0.1)) await limiter.acquire(toWaitLimit(options))
     else if (!(await limiter.tryAcquire(options))) return
     const granted = material.applications.permits
     granted.set(name, (granted.get(name) ?? 0) + permits)
+  }
+
+  async #takeFromWindow(): Promise<void> {
+    const { client, recorder, material, timeoutMs } = this.#worker
+    const { windowPermits, wallOffsets } = material.applications
+    const readTime = () => {
+      const offsetMs = client.clock.wall() - recorder.nowMs
+      wallOffsets.minMs = Math.min(wallOffsets.minMs, offsetMs)
+      wallOffsets.maxMs = Math.max(wallOffsets.maxMs, offsetMs)
+      return recorder.nowMs
+    }
+    const askedMs = readTime()
+    const limiter = new RateLimiter(client, 'crowd-window', WINDOW_RATE)
+    const isGranted = await limiter.tryAcquire({ timeoutMs }).finally(readTime)
+    if (isGranted) windowPermits.push({ askedMs, answeredMs: recorder.nowMs })
   }
 
   async #hold(recipe: 'semaphore' | 'mutex'): Promise<void> {
