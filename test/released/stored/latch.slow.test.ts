@@ -1,0 +1,21 @@
+/** Callers that a release has counted stay counted, also those with its random ids. */
+
+import { expect, test } from '@jest/globals'
+import { Latch } from '../../../recipes/index.js'
+import { describeReleased, LAST_RELEASE } from '../released-build.js'
+import { importRecipes, startMember, startService } from '../versions.js'
+
+describeReleased('a latch', () => {
+  test('that the last release has begun opens with the remaining id', async () => {
+    const cluster = await startMember('today')
+    const { client } = await startService(LAST_RELEASE, cluster)
+    const old = new (await importRecipes(LAST_RELEASE)).Latch(client, 'imports', 3)
+    await old.countDown()
+    await old.countDown({ id: 'customers' })
+
+    const latch = new Latch((await startService('today', cluster)).client, 'imports', 3)
+    expect(await latch.countDown({ id: 'customers' })).toBe(1)
+    expect(await latch.countDown({ id: 'orders' })).toBe(0)
+    await old.wait()
+  }, 120_000)
+})
