@@ -33,6 +33,9 @@ import { Service } from './service.js'
 import type { ServiceOptions } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
+/** The build hides an internal parameter only if its type is one word. */
+type Protocols = readonly string[]
+
 /** Options for a {@link Registry}. */
 export interface RegistryOptions extends ReleaseOptions {
   /**
@@ -172,7 +175,7 @@ export class Registry implements AsyncDisposable {
   service(
     name: string,
     options: ServiceOptions = {},
-    /** @internal */ protocols?: readonly string[],
+    /** @internal */ protocols?: Protocols,
   ): Service {
     this.#checkOpen()
     checkSegment(name, 'name')
