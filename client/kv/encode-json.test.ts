@@ -21,6 +21,8 @@ test.each<[string, unknown]>([
   ['ArrayBuffer', new ArrayBuffer(1)],
   ['URLSearchParams', new URLSearchParams('a=1')],
   ['Generator', (function* () {})()],
+  ['Map Iterator', new Map([[1, 2]]).values()],
+  ['Array Iterator', [1].entries()],
   ['number NaN', Number.NaN],
   ['number -Infinity', Number.NEGATIVE_INFINITY],
 ])('the %s is refused with its path', (what, lost) => {

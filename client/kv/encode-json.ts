@@ -62,7 +62,9 @@ function findLossIn(value: object, key?: string | number): Loss | undefined {
     const loss = findLoss((value as Record<string, unknown>)[name], name)
     if (loss !== undefined) return prependKey(name, loss)
   }
-  return value.constructor === Object ? undefined : findHiddenContents(value)
+  // On Node 20, the constructor of an iterator is `Object` too.
+  const isPlain = value.constructor === Object && !(Symbol.toStringTag in value)
+  return isPlain ? undefined : findHiddenContents(value)
 }
 
 function prependKey(key: string | number, { what, path }: Loss): Loss {
