@@ -52,7 +52,9 @@ export type RelativeChange = Addition | Withdrawal | WindowWithdrawal
 export const REBASE_START = '{"replaces":'
 /** Integers below this cannot overflow in one addition, or in any part of it. */
 export const ADDITION_MAX = 2 ** 52
-/** A log of 21 entries fits into a value that the leader rewrites, and costs 5% of the rate. */
+/** Up to this limit, a window's log has an entry for each permit, and still fits the leader's rewrite. */
+const EXACT_LIMIT_MAX = 128
+/** The log of a higher limit has 21 entries, which costs up to 5% of the rate. */
 const WINDOW_STEPS = 20
 
 /** @param replaces number of leading compares that a compare with the newer value replaces. */
@@ -92,8 +94,9 @@ export function applyWithdrawal(
   const atMs = Math.max(before.atMs, change.atMs)
   const tokens = Math.min(change.burst, before.tokens + (atMs - before.atMs) / change.msPerToken)
   if (!('permits' in change)) return { tokens: tokens - change.take, atMs }
-  const { permits, windowMs } = change
+  const { permits, windowMs, windowLimit } = change
+  const stepMs = windowLimit <= EXACT_LIMIT_MAX ? 1 : windowMs / WINDOW_STEPS
   const live = dropExpired(before.log ?? [], windowMs, atMs)
-  const log = addPermits(live, permits, Math.floor(atMs), windowMs / WINDOW_STEPS)
+  const log = addPermits(live, permits, Math.floor(atMs), stepMs)
   return { tokens: tokens - permits, atMs, log }
 }

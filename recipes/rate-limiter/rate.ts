@@ -72,6 +72,13 @@ export function resolveRate({ limit, intervalMs, burst }: RateLimit, blockSize =
   return { limit, intervalMs, burst: burst ?? Math.max(1, Math.floor(limit)) }
 }
 
+/** Returns the rate that a process uses. It has a window only if both rates have one. */
+export function applyOverride(own: Rate, override: Rate | undefined): Rate {
+  if (override === undefined || own.windowLimit !== undefined) return override ?? own
+  const { limit, intervalMs, burst } = override
+  return { limit, intervalMs, burst }
+}
+
 /** Returns the count of a rate that no call has used. */
 export function createCount({ limit, intervalMs, burst }: Rate, atMs: number): TokenCount {
   return { tokens: burst, atMs, limit, intervalMs, burst }

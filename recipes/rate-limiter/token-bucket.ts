@@ -33,6 +33,7 @@ import {
 import { DirectWithdrawal } from './direct-withdrawal.js'
 import {
   advanceCount,
+  applyOverride,
   type Bucket,
   computeWaitMs,
   countAvailable,
@@ -201,7 +202,7 @@ export class TokenBucket {
         }),
       }
     }, waiting)
-    this.rate = override
+    this.rate = applyOverride(this.#ownRate, override)
   }
 
   /**
@@ -420,7 +421,7 @@ export class TokenBucket {
         'invalid-value',
         `${this.#label} cannot read its key '${this.#value.key}': the value is not a token bucket. Delete the key, or choose another name.`,
       )
-    this.rate = bucket.override ?? own
+    this.rate = applyOverride(own, bucket.override)
     const stored = this.#selectCount(bucket)
     const isAdded = stored === bucket && this.#needsOwnCount(bucket)
     const elapsedMs = Math.max(0, wallMs - stored.atMs, clock.now() - receivedAtMs)

@@ -60,7 +60,7 @@ test('the same check convicts a token bucket', async () => {
   expect(await countMost(7, 'conclave', { ...RATE, burst: 10 })).toBeGreaterThan(RATE.limit)
 })
 
-test.each([3, 60])('a steady caller gets nine tenths of %i, from a small value', async (limit) => {
+test.each([3, 200])('a steady caller gets nine tenths of %i, from a small value', async (limit) => {
   const { client, clock } = (await sim.addFleet(1))[0]!
   const limiter = new RateLimiter(client, 'r', { ...RATE, limit })
   const acquireAll = async () => {
@@ -88,6 +88,36 @@ test('after a burst, the next permit takes an interval, and with `burst` a share
     expect(await sim.settle(limiter.tryAcquire())).toBe(true)
   }
 })
+
+test('a caller just below a limit of up to 128 is never refused', async () => {
+  const { client, clock } = (await sim.addFleet(1))[0]!
+  const limiter = new RateLimiter(client, 'r', { limit: 100, intervalMs: 60_000 })
+  const takeAll = async () => {
+    for (let i = 0; i < 250; i++) {
+      expect(await limiter.tryAcquire()).toBe(true)
+      await sleep(clock, 60_000 / 99)
+    }
+  }
+  await sim.settle(takeAll())
+})
+
+test.each([
+  [4, 1, 0],
+  [1, 4, 6],
+])(
+  'after setLimit with a blockSize of %i, one of %i regains %i in half an interval',
+  async (setterBlockSize, blockSize, regained) => {
+    const [a, b] = await sim.addFleet(2)
+    const rate = { limit: 12, intervalMs: 60_000 }
+    const setter = new RateLimiter(a!.client, 'r', { ...RATE, blockSize: setterBlockSize })
+    const limiter = new RateLimiter(b!.client, 'r', { ...RATE, blockSize })
+    await sim.settle(setter.setLimit(rate))
+    expect(await sim.settle(limiter.available())).toBe(12)
+    await sim.settle(Promise.all([limiter.take({ permits: 8 }), limiter.take({ permits: 4 })]))
+    await sim.run(30_500)
+    expect(await sim.settle(limiter.available())).toBe(regained)
+  },
+)
 
 test('a waiting call fails once setLimit has put the limit below its permits', async () => {
   const limiter = new RateLimiter((await sim.addFleet(1))[0]!.client, 'r', RATE)

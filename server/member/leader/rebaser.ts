@@ -17,7 +17,7 @@ import { decodeCall } from '../../state/pipeline/apply-pipeline.js'
 
 /** Larger entries and values stay as they are, since decoding them would hold the event loop. */
 const ENTRY_BYTES_MAX = 128 * 1024
-const VALUE_BYTES_MAX = 1024
+const VALUE_BYTES_MAX = 4 * 1024
 const MARK = Buffer.from(REBASE_START)
 
 /** The changes to one key that are in the log, but not applied yet. */
