@@ -54,7 +54,7 @@ export interface TopicOptions<Out, In = Out> {
   /**
    * Which messages to keep, whatever the cursors have read. Publishing stores it, and publishers
    * without this option follow the stored one. Default: the newest 1000 messages, and those that a
-   * cursor has not acknowledged, up to 100,000 messages, 64 MiB and a quarter of the store's quota.
+   * cursor has not acknowledged, up to 100,000 messages, 64 MiB and a sixteenth of the store's quota.
    */
   readonly retention?: Retention
 }

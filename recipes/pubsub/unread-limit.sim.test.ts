@@ -99,8 +99,8 @@ test('a forgotten cursor keeps about 64 MiB', async () => {
   expect((await peek(topic))!.missed).toBeDefined()
 })
 
-test('a forgotten cursor leaves most of a small quota to others', async () => {
-  const topic = await start(16 * MiB)
+test('a forgotten cursor takes only a sixteenth of a small quota', async () => {
+  const topic = await start(64 * MiB)
   await peek(topic)
   await publish([topic], 2_500, 2_000)
   expect(await length(topic)).toBeGreaterThan(1_500)

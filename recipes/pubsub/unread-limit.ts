@@ -5,8 +5,8 @@ import { DEFAULT_RETENTION, RETAINED_COUNT_MAX } from './retention.js'
 import { parseValueBytes, type TopicStore } from './topic-store.js'
 
 const UNREAD_BYTES_MAX = 64 * 2 ** 20
-/** An idle topic drops nothing, and etcd frees space only later, so most of a quota must stay free. */
-const QUOTA_SHARE_MAX = 1 / 4
+/** An idle topic drops nothing, and no topic drops the messages of another, so each gets little. */
+const QUOTA_SHARE_MAX = 1 / 16
 /** Estimate of what a message takes in the database besides its value, in bytes. */
 const MESSAGE_BYTES = 512
 

@@ -77,7 +77,7 @@ describeWithCurrentEtcd('etcd with a quota of 16 MiB', () => {
         const revisions = await Promise.all(Array.from({ length: 500 }, publish))
         await client.kv.compact(Math.max(...revisions), { physical: true })
       }
-      expect(await topic.length()).toBeGreaterThan(1_200)
+      expect(await topic.length()).toBeGreaterThanOrEqual(1_000)
       await new Mutex(client, 'lock').using(() => {})
     },
     300_000,
