@@ -75,6 +75,7 @@ describeShop('under faults', { members: 3 }, ({ shop, open }) => {
     await act('Cancel item')
     await waitFor('the signal', () => signal.aborted)
     expect(await reports.get('second')).toBeUndefined()
+    await reports.close({ drainMs: 0 })
 
     await visit('locks?name=orders/ledger')
     await act('Release', findRow(page, 'Holder and waiters', 'orders-2'))

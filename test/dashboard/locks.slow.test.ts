@@ -10,7 +10,7 @@ import { describeShops } from './use-shop.js'
 describeShops('locks', ({ shop, open, isEtcd }) => {
   const join = (instance: string) => {
     const app = new Coordinator({ service: 'test', instance, client: shop().client })
-    cleanups.push(() => app.close())
+    cleanups.push(() => app.close({ timeoutMs: 1_000 }))
     return app
   }
 

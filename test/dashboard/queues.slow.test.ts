@@ -19,7 +19,7 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
         attemptsMax: 1,
         ...options,
       })
-      cleanups.push(() => queue.close())
+      cleanups.push(() => queue.close({ drainMs: 0 }))
       return queue
     }
     /** Enqueues items, and lets each of them fail. */
@@ -110,7 +110,7 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
     if (!isEtcd)
       test('finds an item by its id, shows groups and progress, and filters by error', async () => {
         const { queue } = await fillReceipts(shop().client, MARKUP)
-        cleanups.push(() => queue.close())
+        cleanups.push(() => queue.close({ drainMs: 0 }))
         const page = await open('queues?name=receipts')
         await page.getByLabel('Find an item by its id').fill('4556')
         await page.keyboard.press('Enter')

@@ -106,7 +106,7 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
 
   test('finds a lock and switches the theme with the keyboard', async () => {
     const app = new Coordinator({ service: 'test', client: shop().client })
-    cleanups.push(() => app.close())
+    cleanups.push(() => app.close({ timeoutMs: 1_000 }))
     await app.lock('needle')
     const page = await open('overview')
     await page.getByText('Nothing needs attention.').waitFor()

@@ -135,7 +135,7 @@ for (const heading of Object.keys(PROXIES)) {
     expect(await visit('api/logIn', ROOT)).toMatchObject({ status: 200 })
 
     const app = new Coordinator({ service: 'orders', client, ttlSeconds: 30 })
-    cleanups.push(() => app.close())
+    cleanups.push(() => app.close({ timeoutMs: 1_000 }))
     const lock = await app.lock('report')
     const versions: number[] = []
     const watcher = client.watch('key').on('put', ({ kv }) => versions.push(kv.version))

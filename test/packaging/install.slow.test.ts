@@ -54,8 +54,9 @@ const WITH_FAKE_TIMERS = `import { expect, test, vi } from 'vitest'
 vi.useFakeTimers()
 test('waits for a lock', async () => {
   const { app, stop } = await (await import('conclave/testing')).startTestCoordinator()
-  await app.lock('a')
+  const lock = await app.lock('a')
   await expect(app.lock('a', { waitMs: 10 })).rejects.toMatchObject({ code: 'busy' })
+  await lock.release()
   await stop()
 }, 30_000)`
 

@@ -51,7 +51,12 @@ async function listHeldKeys(): Promise<string[]> {
 }
 
 test.each([
-  ['when it is running', `${START}; await app.lock('x'); console.log('up')`],
+  [
+    'when it is running',
+    `${START}; const lock = await app.lock('x'); console.log('up')
+    while (!app.closed) await new Promise((done) => setTimeout(done, 5))
+    await lock.release()`,
+  ],
   ['during its start', `console.log('up'); ${START}; setInterval(() => {}, 1000)`],
   [
     'before it goes on starting',
@@ -74,7 +79,7 @@ test.each([
   ['holds a lock', `app.lock('own', ({ signal }) => setTimeout(60_000, 0, { signal }))`],
 ])('SIGTERM prints no stack while a top-level await %s', async (_, call) => {
   await using holder = new Coordinator({ service: 'orders', endpoints: cluster.endpoints })
-  await holder.lock('held')
+  await using _lock = await holder.lock('held')
   const finish = await new Promise<(value: 0) => void>((started) => {
     void holder.once('held', () => new Promise((_, fail) => started(fail))).catch(() => {})
   })

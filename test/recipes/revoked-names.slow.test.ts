@@ -21,7 +21,7 @@ testWithTools({ etcd }, 'a shared lock becomes free when its holder loses the na
   const start = (user: typeof USER, ttlSeconds: number) => {
     const client = connectPatiently({ endpoints, auth: user, log: silentLog })
     const app = new Coordinator({ service: user.username, client, ttlSeconds })
-    cleanups.push(() => app.close().then(() => client.close()))
+    cleanups.push(() => app.close({ timeoutMs: 1_000 }).then(() => client.close()))
     return app
   }
   const [holder, root] = [start(USER, 3), start(ROOT, 60)]

@@ -54,8 +54,9 @@ export async function runCoordinatorProgram(context: ProgramContext): Promise<vo
     [a, b].map((app) => app.once('migrate', () => app.instance, { keepMs: 600_000 })),
   )
   expect(new Set(runners).size).toBe(1)
-  await a.semaphore('uploads', { limit: 1 }).acquire()
+  const permit = await a.semaphore('uploads', { limit: 1 }).acquire()
   expect(await b.semaphore('uploads').participants()).toMatchObject([{ owner: 'a' }])
+  await permit.release()
   for (const app of [a, b])
     expect(await app.limiter('api', { limit: 1, intervalMs: 600_000 }).tryAcquire()).toBe(app === a)
   await a.config('color', { default: 'blue' }).ready()

@@ -85,7 +85,7 @@ onServers((server) => {
     )
     await a!.enqueue('x')
     const item = await a!.receive()
-    await a!.close()
+    await a!.close({ drainMs: 0 })
     await expect(item.ack()).rejects.toBeInstanceOf(LostError)
     const again = await b!.receive()
     expect([again.value, again.attempt]).toEqual(['x', 1])

@@ -78,7 +78,7 @@ function declareTests(certificates: Certificates): void {
   test('with TLS and a user, SIGTERM finishes requests and items', async () => {
     const { variables, client } = await startSecuredMember(certificates)
     const observer = new Coordinator({ service: 'observer', client })
-    cleanups.push(() => observer.close())
+    cleanups.push(() => observer.close({ timeoutMs: 1_000 }))
     const port = (await findFreePorts(1))[0]!
     const [endItem, endRequest] = [project.hold('mail-1'), project.hold('charge-2')]
     const shop = startBun('main.ts', { ...variables, HOST: '127.0.0.1', PORT: `${port}` })

@@ -33,7 +33,7 @@ function startNode(args: readonly string[], variables: NodeJS.ProcessEnv) {
 async function startShop(mode: string) {
   const { url, client } = await startMember()
   const billing = new Coordinator({ service: 'billing', client, ttlSeconds: 600 })
-  cleanups.push(() => billing.close())
+  cleanups.push(() => billing.close({ timeoutMs: 1_000 }))
   const echo = createServer(async (request, reply) =>
     reply.end(request.url + (await text(request))),
   )

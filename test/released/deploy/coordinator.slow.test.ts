@@ -16,7 +16,7 @@ async function open(version: string, { endpoints }: ProcessCluster, service = 'o
   const Class = version === 'old' ? released.Coordinator : Coordinator
   const clientOptions = { log: silentLog, timeoutMs: 30_000 }
   const app = new Class({ service, instance: version, endpoints, clientOptions })
-  cleanups.push(() => app.close())
+  cleanups.push(() => app.close({ timeoutMs: 1_000 }))
   await app.ready()
   return app
 }
@@ -82,7 +82,7 @@ describeReleased('a released Coordinator and this one', () => {
       expect(await b.enqueueMany([{ id: 'held', value: '' }])).toMatchObject([{ duplicate: true }])
       await a.receive()
       expect((await b.receive()).value).toBe('free')
-      await first.close()
+      await a.close({ drainMs: 0 })
       expect((await b.receive()).value).toBe('held')
     })
 

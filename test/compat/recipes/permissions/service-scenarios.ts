@@ -26,7 +26,7 @@ export const SERVICE_SCENARIOS: Scenarios = {
     await app.queue('queue').enqueue(1)
     await (await app.queue('queue').receive()).ack()
     await app.once('once', () => {})
-    await app.semaphore('semaphore', { limit: 1 }).acquire()
+    await (await app.semaphore('semaphore', { limit: 1 }).acquire()).release()
     await app.limiter('limiter', { limit: 1, intervalMs: 1_000 }).acquire()
     await app.config('config', { default: 1 }).ready()
     await app.topic('topic').publish(1)
