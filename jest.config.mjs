@@ -16,7 +16,7 @@ const createTransform = (sourceMaps) => ({
 
 const defaults = {
   roots: FOLDERS.map((folder) => `<rootDir>/${folder}`),
-  testEnvironment: '<rootDir>/test/support/jest/fast-environment.mjs',
+  testEnvironment: '<rootDir>/test/support/jest/environment.mjs',
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
   moduleFileExtensions: ['ts', 'js', 'mjs', 'cjs', 'json', 'node'],
@@ -53,7 +53,6 @@ export default {
       ...defaults,
       displayName: 'slow',
       testMatch: ['**/*.slow.test.ts', ...skipped],
-      testEnvironment: '<rootDir>/test/support/jest/environment.mjs',
       transform: createTransform('inline'),
     },
   ],

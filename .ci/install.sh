@@ -64,11 +64,7 @@ install_npm() {
     npm ci --no-progress "${@:2}" && cp package-lock.json installed
 }
 bin=node_modules/.bin
-[ -n "${NODE22:-}" ] || start 'Node 22' NODE22="$tools/node/22/$bin/node" install_npm node/22
-[ -n "${NODE24:-}" ] || start 'Node 24' NODE24="$tools/node/24/$bin/node" install_npm node/24
-for folder in .ci/tools/node/*.*; do
-  start "Node ${folder##*/}" OLDEST_NODES_DIR="$tools/node" install_npm "node/${folder##*/}"
-done
+start 'the oldest Node' OLDEST_NODE="$tools/node/$bin/node" install_npm node
 start 'Node for Windows' WINDOWS_MODULES="$tools/windows/node_modules" install_npm windows --force --ignore-scripts
 start Deno DENO_BIN="$tools/deno/$bin/deno" install_npm deno
 start Bun BUN_BIN="$tools/bun/$bin/bun" install_npm bun

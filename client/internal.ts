@@ -50,7 +50,6 @@ export { TtlLeases } from './lease/ttl-leases.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'
 export { Fifo } from './pipeline/fifo.js'
-export { type PromiseWithResolvers, promiseWithResolvers } from './promise-with-resolvers.js'
 export {
   type Activity,
   type JobSuccess,

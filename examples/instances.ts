@@ -46,7 +46,7 @@ export async function runExample<Report>(url: string, example: Example<Report>):
     try {
       await example.main({
         start: (...names) => names.forEach(start),
-        next: async () => (await reports.next()).value[0],
+        next: async () => (await reports.next()).value![0],
         signal: (name, signal) => children.get(name)!.kill(signal),
       })
     } finally {

@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { silentLog } from '../client/host/log.js'
-import { promiseWithResolvers } from '../client/internal.js'
 import { Cron } from '../recipes/index.js'
 import { cleanups } from '../test/support/cleanups.js'
 import { startTestCoordinator } from './index.js'
@@ -13,13 +12,13 @@ const RETRY = { attemptsMax: 3, backoffMinMs: HOUR_MS, backoffMaxMs: HOUR_MS }
 /** Records the calls of a handler. */
 function createCalls() {
   const values: unknown[] = []
-  let added = promiseWithResolvers<void>()
+  let added = Promise.withResolvers<void>()
   return {
     values,
     add(value: unknown) {
       values.push(value)
       added.resolve()
-      added = promiseWithResolvers()
+      added = Promise.withResolvers()
     },
     async reach(count: number) {
       while (values.length < count) await added.promise

@@ -4,10 +4,10 @@ name: Test
 on:
   push:
     branches: [main]
-    tags: ['v*']
+    tags: ["v*"]
   pull_request:
   schedule:
-    - cron: '17 3 * * 0'
+    - cron: "17 3 * * 0"
   workflow_dispatch:
     inputs:
       full:
@@ -26,11 +26,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { os: ubuntu-latest, node: 20 }
-          - { os: macos-latest, node: 20 }
-          # Tests delete folders with open log files, which Node 20 cannot do on Windows.
-          - { os: windows-latest, node: 22 }
+        os: [ubuntu-latest, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -39,7 +35,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm test
@@ -60,12 +56,16 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/setup-go@v6
         with:
           go-version: stable
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: dtolnay/rust-toolchain@stable
       - uses: mamba-org/setup-micromamba@v2
-      - run: apt-get update && apt-get install -y maven openjdk-17-jdk-headless python3-venv
+      - run: apt-get update && apt-get install -y maven python3-venv
       - run: git config --global --add safe.directory '*'
       - run: .ci/run ${DEPTH:+"$DEPTH"}

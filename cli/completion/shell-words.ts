@@ -34,7 +34,7 @@ export function splitShellLine(line: string, shell: string): ShellLine {
       word = undefined
     }
   }
-  for (let at = 0; at < line.length; ) {
+  for (let at = 0; at < line.length;) {
     const pattern = escapes[quote]
     if (pattern) pattern.lastIndex = at
     const escaped = pattern?.exec(line)

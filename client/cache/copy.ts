@@ -75,7 +75,7 @@ export class CacheCopy {
    * applies the next one.
    */
   *apply({ events }: WatchBatch): IterableIterator<KeyChange[]> {
-    for (let at = 0; at < events.length; ) {
+    for (let at = 0; at < events.length;) {
       const { modRevision } = events[at]!.kv
       const differences: KeyChange[] = []
       for (; at < events.length && events[at]!.kv.modRevision === modRevision; at++) {

@@ -23,8 +23,8 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('list' as const), text }) },
 )
 
-test('lookups and lists match a sorted map after random changes', () => {
-  fc.assert(
+test('lookups and lists match a sorted map after random changes', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const entries = new CacheEntries()
       const model = new Map<string, KeyValue>()

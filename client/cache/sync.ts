@@ -51,7 +51,7 @@ export class CacheSync {
 
   /** Runs until it is closed or has failed permanently. @throws {ConclaveError} the failure. */
   async run(): Promise<never> {
-    for (let compactRevision = 0; ; ) {
+    for (let compactRevision = 0; ;) {
       const { kvs, revision, epoch } = await this.#list()
       this.#listener.onList(kvs, revision, compactRevision)
       const failure = await this.#watch(revision + 1, epoch)

@@ -39,7 +39,7 @@ function traced(): { readonly step: string; readonly trace: CallTrace }[] {
     asyncEnd: on('asyncEnd'),
     error: on('error'),
   }
-  const channel = tracingChannel<unknown, CallTrace>('conclave:call')
+  const channel = tracingChannel<CallTrace>('conclave:call')
   channel.subscribe(subscribers)
   cleanups.push(() => channel.unsubscribe(subscribers))
   return steps

@@ -7,9 +7,6 @@ import type { Lease } from '../lease/granted-lease.js'
 /** Key or value. Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array
 
-/** `String.isWellFormed` from ES2024, which the type library lacks. */
-type Wellformedness = { isWellFormed(): boolean }
-
 /** Up to this length, a loop encodes text faster than the native calls of `Buffer.from`. */
 const SHORT_TEXT_LENGTH = 64
 
@@ -33,7 +30,7 @@ export function toBytes(bytes: Bytes, name: string): Uint8Array {
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function checkWellFormed(text: string, name: string): void {
-  if (!(text as unknown as Wellformedness).isWellFormed())
+  if (!text.isWellFormed())
     throw invalidArgument(`The ${name} contains a lone surrogate, which UTF-8 cannot encode.`)
 }
 

@@ -35,14 +35,14 @@ test.each<[string, unknown]>([
   )
 })
 
-test('other values are written as by JSON.stringify', () => {
+test('other values are written as by JSON.stringify', async () => {
   const values = [
     ...[new Date(0), new Date(Number.NaN), Buffer.from('a'), new Uint8Array(), new (class {})()],
     ...[Object.create(null), Object.create({ inherited: new Set() }), { left: undefined }],
     Object.assign(new Set([1]), { toJSON: () => [1] }),
   ]
   expect(encode(values)).toBe(JSON.stringify(values))
-  fc.assert(fc.property(fc.jsonValue(), (value) => encode(value) === JSON.stringify(value)))
+  await fc.assert(fc.property(fc.jsonValue(), (value) => encode(value) === JSON.stringify(value)))
 })
 
 test('an update keeps a Set that its schema has made, and refuses a new one', () => {

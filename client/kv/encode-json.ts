@@ -62,7 +62,7 @@ function findLossIn(value: object, key?: string | number): Loss | undefined {
     const loss = findLoss((value as Record<string, unknown>)[name], name)
     if (loss !== undefined) return prependKey(name, loss)
   }
-  // On Node 20, the constructor of an iterator is `Object` too.
+  // A built-in object such as `Math` has the constructor `Object` too.
   const isPlain = value.constructor === Object && !(Symbol.toStringTag in value)
   return isPlain ? undefined : findHiddenContents(value)
 }

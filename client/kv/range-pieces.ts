@@ -75,7 +75,7 @@ export class RangeReader {
   }
 
   async *#readPieces(cursor: RangeCursor, options: RequestOptions): Pieces {
-    for (let keys = FIRST_PAGE_KEYS; ; ) {
+    for (let keys = FIRST_PAGE_KEYS; ;) {
       const { kvs } = await cursor.readPage(this.#calls, keys, options)
       yield kvs
       keys = nextPageSize(keys, kvs)

@@ -42,11 +42,11 @@ describe('a range', () => {
     expect(hex(toRangeOrPrefix('a').rangeEnd)).toBe('62')
   })
 
-  test('of a prefix contains exactly the keys with that prefix', () => {
+  test('of a prefix contains exactly the keys with that prefix', async () => {
     const bytes = fc
       .uint8Array({ minLength: 1, maxLength: 4 })
       .map((array) => array.map((byte) => [0, 1, 0x61, 0xfe, 0xff][byte % 5]!))
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, (prefix, key) => {
         const end = prefixEnd(prefix)
         const open = end.length === 1 && end[0] === 0

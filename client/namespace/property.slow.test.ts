@@ -226,7 +226,7 @@ describe.each<[string | Uint8Array, string]>([
 
   test('returns the same results as a store of its own', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(requests, { minLength: 1, maxLength: 8 }),
         ranges,
         async (sequence, watched): Promise<void> => {

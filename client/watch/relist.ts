@@ -117,7 +117,7 @@ export class RelistingFeed implements WatchFeed, FeedSink {
   async #listInitialKeys(): Promise<number> {
     const { startRevision } = this.#request
     if (startRevision === 1) return 1
-    for (let isFuture = startRevision === 0; ; ) {
+    for (let isFuture = startRevision === 0; ;) {
       this.#known.forgetAll()
       this.#epoch = this.#deps.epoch()
       try {

@@ -4,7 +4,6 @@ import { asBuiltIn, ConclaveError, createAbortError, createError } from '../erro
 import type { Clock } from '../host/clock.js'
 import { queueMicrotask } from '../host/runtime/real-timers.js'
 import type { Known } from '../options/known-names.js'
-import { type PromiseWithResolvers, promiseWithResolvers } from '../promise-with-resolvers.js'
 import { checkListener, type Listener, TypedEvents, throwLater } from '../typed-events.js'
 import type { Event } from '../wire/generated/kv.js'
 import { type BufferLimits, WatchBuffer } from './buffer.js'
@@ -122,7 +121,7 @@ export class Watcher implements AsyncIterable<WatchEvent>, AsyncDisposable {
   get created(): Promise<number> {
     if (this.#createdRevision !== undefined) return Promise.resolve(this.#createdRevision)
     if (this.#createdPromise === undefined) {
-      this.#createdPromise = promiseWithResolvers()
+      this.#createdPromise = Promise.withResolvers()
       // The promise may be ignored, so its rejection must not end the process.
       this.#createdPromise.promise.catch(() => {})
       if (this.#ending !== undefined)

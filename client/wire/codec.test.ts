@@ -109,9 +109,9 @@ test('every message in the .proto files has a codec', () => {
 describe('the generated codec', () => {
   test.each(codecs.map((codec) => [codec.name, codec] as const))(
     'encodes and decodes %s as protobufjs does',
-    (name, codec) => {
+    async (name, codec) => {
       const type = root.lookupType(name)
-      fc.assert(
+      await fc.assert(
         fc.property(messageOf(type), (message) => {
           const bytes = encodeBytes(codec, message as never)
           expect(fromReflection(type, type.decode(bytes))).toEqual(toComparable(message))
@@ -126,8 +126,8 @@ describe('the generated codec', () => {
 
   test.each(codecs.map((codec) => [codec.name, codec] as const))(
     'decodes random bytes as %s, or throws InvalidMessage',
-    (_name, codec) => {
-      fc.assert(
+    async (_name, codec) => {
+      await fc.assert(
         fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
           try {
             codec.decode(bytes)

@@ -14,8 +14,8 @@ function tryRead(source: Uint8Array, read: (reader: Reader) => Uint8Array) {
   }
 }
 
-test('readBytes returns what protobufjs does, and never reads beyond the message', () => {
-  fc.assert(
+test('readBytes returns what protobufjs does, and never reads beyond the message', async () => {
+  await fc.assert(
     fc.property(fc.nat(12), fc.uint8Array({ maxLength: 12 }), (length, rest) => {
       const memory = [9, 9, length, ...rest, 9, 9]
       for (const whole of [Buffer.from(memory), Uint8Array.from(memory)]) {

@@ -1,7 +1,7 @@
 # Build from the root of the repository: docker build -f deploy/docker/Dockerfile -t conclave:0.7.0 .
 
 # The base needs glibc 2.34 or newer for lmdb. Its binary for Alpine is deleted below.
-FROM node:22-bookworm-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 # All native modules come with binaries, so no install script has to run.
@@ -20,7 +20,7 @@ RUN mkdir -p image/bin image/dist/package image/dist/server/cli volume \
  && chmod a+x image/bin/conclave \
  && chmod -R a+rX image
 
-FROM node:22-bookworm-slim
+FROM node:26-trixie-slim
 COPY --from=build /src/image /opt/conclave
 COPY --from=build --chown=1000:1000 /src/volume /var/lib/conclave
 ENV PATH=/opt/conclave/bin:$PATH \

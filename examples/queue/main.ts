@@ -36,7 +36,7 @@ await runExample<{ event: string; parcel?: number; attempt?: number }>(import.me
       await parcels.enqueueMany(Array.from({ length: PARCELS }, (_, value) => ({ value })))
       instances.start('anna', 'ben', 'cleo')
       const acked: unknown[] = []
-      for (let deadCount = 0; acked.length + deadCount < PARCELS; ) {
+      for (let deadCount = 0; acked.length + deadCount < PARCELS;) {
         const { name, event, parcel, attempt } = await instances.next()
         if (event === 'acked') acked.push(parcel)
         if (event === 'dead') deadCount++

@@ -25,7 +25,7 @@ const leave = async () => {
   process.off('SIGTERM', leave).off('disconnect', leave)
   await registry.drain({ waitMs: 100, idle: () => greeter.stop() })
   client.close()
-  if (process.connected) process.disconnect()
+  if (process.connected) process.disconnect?.()
 }
 process.once('SIGTERM', leave)
 process.once('disconnect', leave)

@@ -185,7 +185,7 @@ export class Latch {
    * request is therefore never counted in a later generation.
    */
   async #countDown(key: string, waiting: WaitContext): Promise<number> {
-    for (let mayBeCounted = false; ; ) {
+    for (let mayBeCounted = false; ;) {
       waiting.throwIfEnded()
       const generation = this.#generation ?? (await this.#ensureGeneration(waiting))
       try {

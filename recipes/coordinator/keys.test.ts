@@ -10,9 +10,9 @@ const name = fc.array(fc.string({ unit, minLength: 1, maxLength: 3 }), {
   maxLength: 2,
 })
 
-test('different names are stored as different segments that cron accepts', () => {
+test('different names are stored as different segments that cron accepts', async () => {
   const names = new Map<string, string>()
-  for (const parts of fc.sample(name, { numRuns: 5_000 })) {
+  for (const parts of await fc.sample(name, { numRuns: 5_000 })) {
     const segment = Buffer.from(encodeName(parts)).toString()
     const text = JSON.stringify(parts)
     if (/[/@]/.test(segment)) throw new Error(`${text} has the segment ${segment}`)

@@ -55,7 +55,7 @@ export class LossRecorder {
   async #sendAll(): Promise<void> {
     const { clock } = this.#client
     await nextTurn(clock)
-    for (let isLast = false; this.#unsent.size > 0 && !isLast && !this.#closed.signal.aborted; ) {
+    for (let isLast = false; this.#unsent.size > 0 && !isLast && !this.#closed.signal.aborted;) {
       isLast = this.#closing.signal.aborted
       await this.#send([...this.#unsent].slice(0, RECORDS_PER_TXN))
       await sleep(clock, INTERVAL_MS, this.#closing.signal)

@@ -1,7 +1,6 @@
 /** `Coordinator.once` on a simulated cluster. */
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { promiseWithResolvers } from '../../client/internal.js'
 import { ClusterSimulation } from '../../test/support/simulated-cluster/cluster-simulation.js'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
 import type { OnceOptions, OnceRun } from './once.js'
@@ -19,8 +18,8 @@ const again = () => 'ran again'
 /** Starts an instance whose work runs until the test ends it. */
 async function startRunner(options: OnceOptions = {}) {
   const instance = sim.createInstance('runner')
-  const started = promiseWithResolvers<OnceRun>()
-  const { promise, resolve, reject } = promiseWithResolvers<unknown>()
+  const started = Promise.withResolvers<OnceRun>()
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>()
   const work = (run: OnceRun) => {
     started.resolve(run)
     return promise

@@ -185,7 +185,7 @@ export class OnceCall {
 
   /** Returns the record that has been stored. Keeps the lock until then, since the work is done. */
   async #store(lock: Lock, full: string): Promise<string> {
-    for (let record = full, hasWarned = false; ; ) {
+    for (let record = full, hasWarned = false; ;) {
       try {
         if (await this.#retryWhileHeld(lock, () => this.#put(lock, record))) return record
         throw lock.ownership.createLostError('deleted')

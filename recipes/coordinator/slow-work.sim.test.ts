@@ -1,7 +1,6 @@
 /** Work whose callback ignores its signal stays with a slow process, and leaves a dead one. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
-import { promiseWithResolvers } from '../../client/internal.js'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
 import {
   type Coordinator,
@@ -258,7 +257,7 @@ describe('after an outage', () => {
 
   test('the locks of a bare client stay too', async () => {
     const [a, b] = [sim.worker('a').client, sim.worker('b').client]
-    const { promise, resolve } = promiseWithResolvers<void>()
+    const { promise, resolve } = Promise.withResolvers<void>()
     new MultiLock(a, ['m', 'n']).using(() => promise).catch(() => {})
     new RWLock(a, 'r').read.using(() => promise).catch(() => {})
     await sim.run(500)

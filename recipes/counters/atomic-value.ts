@@ -158,7 +158,7 @@ export class AtomicValue {
     let isFresh = this.#lastState === undefined
     let before = this.#lastState ?? (await read())
     try {
-      for (let attempt = 1; ; ) {
+      for (let attempt = 1; ;) {
         waiting.throwIfEnded()
         const value = this.#computeNext(next, before, isFresh)
         if (value === 'stop' || (value === undefined && isFresh)) return { before, after: before }

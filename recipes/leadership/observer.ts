@@ -122,7 +122,7 @@ export class ElectionObserver {
   }
 
   async *#states(signal: AbortSignal): AsyncGenerator<KeyValue | undefined, void, undefined> {
-    for (let asOf: number | undefined; ; ) {
+    for (let asOf: number | undefined; ;) {
       const read = () => this.queue.readFirst({ signal, revision: asOf })
       const first = await retryUntilSettled(this.#client, () => signal.aborted, read, signal)
       // After an abort, the read fails with the client's error for that.

@@ -41,7 +41,7 @@ export class Slots {
       if (this.#isUsed(middle)) used = middle
       else free = middle
     }
-    if (free === SLOTS_MAX) for (free = 0; free < SLOTS_MAX && this.#isUsed(free); ) free++
+    if (free === SLOTS_MAX) for (free = 0; free < SLOTS_MAX && this.#isUsed(free);) free++
     if (free < SLOTS_MAX) return this.#getLocalLock(free)
     const text = `More than ${SLOTS_MAX} callers on one session hold or wait for the key ${this.#first}.`
     throw new ConclaveError('too-many-requests', text)

@@ -31,8 +31,8 @@ describe('XXH64', () => {
     expect(hex(xxh64(input))).toBe(expected)
   })
 
-  test('matches a direct implementation of the specification, for every length', () => {
-    fc.assert(
+  test('matches a direct implementation of the specification, for every length', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         expect(hex(xxh64(bytes))).toBe(referenceXxh64(bytes))
       }),
@@ -57,8 +57,8 @@ describe('rendezvous', () => {
     expect(rendezvous(members, 'größe', 3)).toEqual(['b', 'a', 'c'])
   })
 
-  test('does not depend on the order of the members', () => {
-    fc.assert(
+  test('does not depend on the order of the members', async () => {
+    await fc.assert(
       fc.property(ids, fc.string(), (members, key) => {
         const sorted = [...members].sort()
         expect(rendezvous(members, key, 3)).toEqual(rendezvous(sorted, key, 3))
@@ -66,8 +66,8 @@ describe('rendezvous', () => {
     )
   })
 
-  test('moves only the keys of a member that leaves, and keeps the order of the others', () => {
-    fc.assert(
+  test('moves only the keys of a member that leaves, and keeps the order of the others', async () => {
+    await fc.assert(
       fc.property(ids, fc.nat(), fc.string(), (members, which, key) => {
         const leaver = members[which % members.length]!
         const remaining = members.filter((id) => id !== leaver)
@@ -79,8 +79,8 @@ describe('rendezvous', () => {
     )
   })
 
-  test('moves keys only to a member whose weight increases', () => {
-    fc.assert(
+  test('moves keys only to a member whose weight increases', async () => {
+    await fc.assert(
       fc.property(
         ids,
         fc.nat(),

@@ -133,7 +133,7 @@ export class Subscription<T> {
   }
 
   async *#readExistingMessages(): AsyncGenerator<TopicMessage<T>, void, undefined> {
-    for (let more = true; more && !this.#isReset; ) {
+    for (let more = true; more && !this.#isReset;) {
       const signal = this.#signal
       const listing = await this.#store.list(KEYS_AT_ONCE, this.#nextRevision, { signal })
       const { kvs, floor, revision } = listing

@@ -36,7 +36,7 @@ export async function updateExpiring(
     needsLease = lease === undefined
     return lease?.id
   }
-  for (let lostLeases = 0; ; ) {
+  for (let lostLeases = 0; ;) {
     try {
       const change = await value.update((state) => {
         needsLease = false

@@ -46,8 +46,8 @@ describe('policies', () => {
   const ofWeights = (all: readonly number[]) =>
     all.map((weight, i) => instance(`i${i}`, { weight }))
 
-  test('weighted-round-robin picks each instance as many times per cycle as its weight', () => {
-    fc.assert(
+  test('weighted-round-robin picks each instance as many times per cycle as its weight', async () => {
+    await fc.assert(
       fc.property(weights, (all) => {
         const total = all.reduce((a, b) => a + b, 0)
         const from = balancer(ofWeights(all))
@@ -76,8 +76,8 @@ describe('policies', () => {
 
   test.each<PickPolicy>(['random', 'least-pending'])(
     '%s picks instances roughly in proportion to their weights',
-    (policy) => {
-      fc.assert(
+    async (policy) => {
+      await fc.assert(
         fc.property(weights, fc.nat(), (all, seed) => {
           if (policy === 'least-pending') all = all.map(() => 1)
           const pickCounts = counts(balancer(ofWeights(all), { policy }, seed), 2_000)
@@ -365,8 +365,8 @@ describe('ejection', () => {
     )
   })
 
-  test('always leaves an instance to pick', () => {
-    fc.assert(
+  test('always leaves an instance to pick', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(3), fc.boolean(), fc.nat(2_000))), (calls) => {
         const own = new VirtualClock()
         const from = new Balancer({ clock: own, random: new SeededRandom(1) }, 's', {
@@ -383,14 +383,14 @@ describe('ejection', () => {
   })
 })
 
-test('picks come from the best group, whatever the order of changes', () => {
+test('picks come from the best group, whatever the order of changes', async () => {
   const id = fc.constantFrom('a', 'b', 'c', 'd')
   const step = fc.oneof(
     fc.record({ put: id, weight: fc.nat(2), status: fc.constantFrom('up', 'up', 'draining') }),
     fc.record({ remove: id }),
     fc.record({ report: id, healthy: fc.boolean() }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(step, fc.array(id, { maxLength: 2 })), { size: 'medium' }),
       (steps) => {

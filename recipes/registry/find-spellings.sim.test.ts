@@ -18,7 +18,7 @@ test('finds the services that a search of all names finds', async () => {
   const name = fc.string({ unit: fc.constantFrom(...'aAbB-0äÄ'), minLength: 1, maxLength: 3 })
   let run = 0
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.uniqueArray(name, { maxLength: 40, size: 'max' }),
       name,
       async (names, wanted) => {

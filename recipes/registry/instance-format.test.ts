@@ -31,16 +31,16 @@ function asGo(text: string): Record<string, unknown> {
 }
 
 describe('a stored instance', () => {
-  test('is read back unchanged', () => {
-    fc.assert(
+  test('is read back unchanged', async () => {
+    await fc.assert(
       fc.property(instances, (instance) => {
         expect(readInstance(instance.name, instance.id, writeInstance(instance))).toEqual(instance)
       }),
     )
   })
 
-  test('is read by Go as an address without metadata', () => {
-    fc.assert(
+  test('is read by Go as an address without metadata', async () => {
+    await fc.assert(
       fc.property(instances, (instance) => {
         const { address, port } = instance
         const Addr = address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`

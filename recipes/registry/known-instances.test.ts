@@ -125,7 +125,7 @@ describe('instances', () => {
   })
 })
 
-test('events match the instances that are shown, which include all stored ones', () => {
+test('events match the instances that are shown, which include all stored ones', async () => {
   const step = fc.oneof(
     fc.record({ put: fc.nat(5), status: fc.constantFrom('up', 'draining', 'down') }),
     fc.record({ remove: fc.nat(5) }),
@@ -133,7 +133,7 @@ test('events match the instances that are shown, which include all stored ones',
     fc.record({ explain: fc.nat(5), listing: fc.constantFrom('vanished', 'deleted') }),
     fc.record({ wait: fc.nat(800) }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(0, 0.3, 1), (steps, share) => {
       const view = new Set<string>()
       const all = new KnownInstances(protect(share), (event, { id }) => {

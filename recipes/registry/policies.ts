@@ -23,11 +23,7 @@ import type { Pool, TargetList, WeightGroup } from './pool.js'
 
 /** Name of a policy. */
 export type PickPolicy =
-  | 'random'
-  | 'round-robin'
-  | 'weighted-round-robin'
-  | 'least-pending'
-  | 'consistent-hash'
+  'random' | 'round-robin' | 'weighted-round-robin' | 'least-pending' | 'consistent-hash'
 
 /** Input of a policy. */
 export interface PickRequest {

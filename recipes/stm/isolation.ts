@@ -14,10 +14,7 @@
  * uncommitted values.
  */
 export type Isolation =
-  | 'serializable-snapshot'
-  | 'serializable'
-  | 'repeatable-reads'
-  | 'read-committed'
+  'serializable-snapshot' | 'serializable' | 'repeatable-reads' | 'read-committed'
 
 /** The checks that make up a level. */
 export interface IsolationLevel {

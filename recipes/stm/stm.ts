@@ -232,7 +232,7 @@ class TransactionRunner<T> {
   async #runAttempts(): Promise<T> {
     let prefetch: Prefetch | undefined
     const { clock } = this.#client
-    for (let hasMadeWay = false; ; ) {
+    for (let hasMadeWay = false; ;) {
       const startedAtMs = clock.now()
       const outcome = await this.#runAttempt(prefetch)
       if (outcome.done) return outcome.value
@@ -266,7 +266,7 @@ class TransactionRunner<T> {
     let endRerun: (() => void) | undefined
     let base: ReadBase = { prefetch, pending: this.#findPendingCommits() }
     try {
-      for (let reruns = 0; ; ) {
+      for (let reruns = 0; ;) {
         const reads = new ReadSet(this.#client, this.#level, this.#waiting.signal, base)
         const writes = new WriteSet()
         const run = await this.#tryBody(reads, writes)

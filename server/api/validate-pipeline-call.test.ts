@@ -79,9 +79,9 @@ describe('checked transactions', () => {
       ),
     })
 
-  test('are found by their bytes, equal the decoded call, and have passed the checks', () => {
+  test('are found by their bytes, equal the decoded call, and have passed the checks', async () => {
     const key = fc.constantFrom('a', 'b', 'c', '')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(key, key), { maxLength: 8 }), (pairs) => {
         for (const keys of pairs) validatePipelineCall(member, encodePuts(keys))
         for (const keys of [...pairs].reverse()) {

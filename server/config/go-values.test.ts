@@ -148,8 +148,8 @@ describe('quoted strings', () => {
     expect(unquote(literal)).toBeUndefined()
   })
 
-  test('unquote() reverses quote()', () => {
-    fc.assert(
+  test('unquote() reverses quote()', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         expect(Buffer.from(unquote(quote(bytes))!)).toEqual(Buffer.from(bytes))
       }),

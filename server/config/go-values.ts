@@ -124,7 +124,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 export function quote(text: Uint8Array | string): string {
   const bytes = typeof text === 'string' ? Buffer.from(text) : text
   let out = ''
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = utf8Length(bytes, at)
     if (length === 0) {
       out += `\\x${toHex(bytes[at]!, 2)}`

@@ -4,14 +4,7 @@ import { formatDuration, quoteForMessage } from './go-values.js'
 
 /** Type of a flag's value, or a list of the accepted values. */
 export type FlagKind =
-  | 'text'
-  | 'bool'
-  | 'int'
-  | 'uint'
-  | 'duration'
-  | 'list'
-  | 'urls'
-  | readonly string[]
+  'text' | 'bool' | 'int' | 'uint' | 'duration' | 'list' | 'urls' | readonly string[]
 
 /** Type of the value that a program passes. */
 export type OptionType =

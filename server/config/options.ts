@@ -557,11 +557,11 @@ export const OPTIONS = {
   ),
   /**
    * Whether to share the ports with other processes (SO_REUSEPORT), so that a new server can start
-   * before the old one has exited. Needs Node.js 22.12 or newer. Default false.
+   * before the old one has exited. Default false.
    */
   socketReusePort: bool(
     false,
-    'Share the ports with other processes (SO_REUSEPORT); needs Node.js 22.12, and fails on macOS and Windows',
+    'Share the ports with other processes (SO_REUSEPORT); fails on macOS and Windows',
     {
       fileKey: 'socket-options.reuse-port',
     },

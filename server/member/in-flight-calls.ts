@@ -49,7 +49,7 @@ export class InFlightCalls {
   /** Resolves when there are no calls in progress, or after `graceMs` milliseconds. */
   async waitForDrain(clock: Clock, graceMs: number): Promise<void> {
     const untilMs = clock.now() + graceMs
-    for (let quiet = this.#count === 0; clock.now() < untilMs; ) {
+    for (let quiet = this.#count === 0; clock.now() < untilMs;) {
       await sleep(clock, QUIET_MS)
       if (quiet && this.#count === 0) return
       quiet = this.#count === 0

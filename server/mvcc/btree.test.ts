@@ -40,7 +40,7 @@ function scanned(tree: BTree<Item>, from: string, to: string | undefined, max = 
 const sum = (items: readonly Item[]) => items.reduce((total, { weight }) => total + weight, 0)
 
 describe('BTree', () => {
-  test('behaves like a sorted array while it grows and shrinks', () => {
+  test('behaves like a sorted array while it grows and shrinks', async () => {
     const key = fc.integer({ min: 0, max: 3000 }).map((n) => n.toString(36))
     const step = fc.record({
       kind: fc.constantFrom('insert', 'insert', 'remove', 'weigh'),
@@ -50,7 +50,7 @@ describe('BTree', () => {
     })
     const end = fc.option(key, { nil: undefined })
     const steps = fc.array(step, { maxLength: 40 })
-    fc.assert(
+    await fc.assert(
       fc.property(steps, key, end, (steps, from, to) => {
         const tree = new BTree<Item>()
         const expected = new SortedArray()

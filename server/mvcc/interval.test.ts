@@ -32,8 +32,8 @@ test('isPoint() is true for a single key only', () => {
   expect(isPoint({ from: 'a', to: undefined })).toBe(false)
 })
 
-test('keys keep their bytes when converted, and sort in byte order', () => {
-  fc.assert(
+test('keys keep their bytes when converted, and sort in byte order', async () => {
+  await fc.assert(
     fc.property(bytes, bytes, bytes, (key, from, to) => {
       expect([...encodeKey(decodeKey(key))]).toEqual([...key])
       const inside = Buffer.compare(key, from) >= 0 && Buffer.compare(key, to) < 0

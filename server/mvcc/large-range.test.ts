@@ -77,7 +77,7 @@ test('a range read in slices has the same result as one read at once, even durin
     maxCreateRevision: filter,
   })
   await fc.assert(
-    fc.asyncProperty(anyRequest, fc.integer({ min: 1, max: 12 }), async (init, sliceRecords) => {
+    fc.property(anyRequest, fc.integer({ min: 1, max: 12 }), async (init, sliceRecords) => {
       const sim = await openWithKeys(30, sliceRecords)
       const name = (i: number) => `k${String(i).padStart(3, '0')}`
       for (let i = 0; i < 30; i += 3) sim.delete(name(i))

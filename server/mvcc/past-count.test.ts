@@ -92,7 +92,7 @@ test.each([1, 50])('a read of the last %i keys visits few others', async (limit)
   expect(countRangeKeys(sim.store, last, sim.store.revision)).toBe(limit)
 })
 
-test('counts, scans and changes equal those of single keys while the index grows and is compacted', () => {
+test('counts, scans and changes equal those of single keys while the index grows and is compacted', async () => {
   const place = fc.nat(6_000)
   const step = fc.record({
     kind: fc.constantFrom('put', 'put', 'delete', 'deleteRun', 'compact'),
@@ -128,7 +128,7 @@ test('counts, scans and changes equal those of single keys while the index grows
         // Most steps ask for the same revision as the step before, whose totals are remembered.
         const past = Math.max(oldest, main - (main % 5))
         let counted = 0
-        for (let from: string | undefined = interval.from; from !== undefined; ) {
+        for (let from: string | undefined = interval.from; from !== undefined;) {
           const part = index.countAt({ from, to: interval.to }, past, keysMax)
           counted += part.weight
           from = part.next
@@ -150,5 +150,5 @@ test('counts, scans and changes equal those of single keys while the index grows
       }
     },
   )
-  fc.assert(check, { numRuns: 20 })
+  await fc.assert(check, { numRuns: 20 })
 })

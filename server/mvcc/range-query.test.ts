@@ -251,7 +251,7 @@ describe('pages', () => {
   })
 })
 
-test('any request has the same result as with a simple implementation', () => {
+test('any request has the same result as with a simple implementation', async () => {
   const filter = fc.oneof({ weight: 4, arbitrary: fc.constant(0) }, fc.integer({ min: -1, max: 9 }))
   const anyRequest = fc.record({
     key: fc.constantFrom('a', 'b', 'c', 'dd').map(text),
@@ -266,7 +266,7 @@ test('any request has the same result as with a simple implementation', () => {
     minCreateRevision: filter,
     maxCreateRevision: filter,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(anyRequest, (init) => {
       const rangeRequest = RangeRequest.create(init)
       const { kvs, more, count } = executeRange(sim.store, rangeRequest)

@@ -25,12 +25,12 @@ describe('revision keys', () => {
     expect(hex(revisionKey(2 ** 53 - 1, 0))).toBe('001fffffffffffff5f0000000000000000')
   })
 
-  test('can be decoded, and sort in the same order as the revisions', () => {
+  test('can be decoded, and sort in the same order as the revisions', async () => {
     const revision = fc.tuple(
       fc.oneof(fc.nat(300), fc.maxSafeNat()),
       fc.oneof(fc.nat(300), fc.nat({ max: 2 ** 31 - 1 })),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(revision, revision, ([main, sub], [main2, sub2]) => {
         const key = revisionKey(main, sub)
         expect([mainOf(key), subOf(key), isTombstone(key)]).toEqual([main, sub, false])
@@ -56,8 +56,8 @@ describe('records', () => {
     lease: fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })),
   })
 
-  test('equal the output of the generated codec', () => {
-    fc.assert(
+  test('equal the output of the generated codec', async () => {
+    await fc.assert(
       fc.property(anyKv, (kv) => {
         const record = encodeRecord(kv)
         expect(hex(Buffer.from(record).toString('latin1'))).toBe(

@@ -176,7 +176,7 @@ async function runStep(sim: StoreSimulation, model: Model, step: Step, compactio
 
 test('reads at any revision return the right data after compactions, restarts and crashes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
       const sim = await StoreSimulation.open()
       const model = new Model()
       const compactions: number[] = []
@@ -203,7 +203,7 @@ test('reads at any revision return the right data after compactions, restarts an
 test('stores with the same history have the same hash, however far compaction has progressed', async () => {
   const steps = fc.array(fc.tuple(step, fc.boolean()), { maxLength: 30 })
   await fc.assert(
-    fc.asyncProperty(steps, async (steps) => {
+    fc.property(steps, async (steps) => {
       const eager = await StoreSimulation.open()
       const lazy = await StoreSimulation.open()
       const model = new Model()

@@ -12,9 +12,9 @@ function kvOf(entry: KeyEntry, size: number): StoredKv {
   return { key: entry.key, createRevision: 2, modRevision: 2, version: 1, value, lease: 0n }
 }
 
-test('stays below its limit and evicts the oldest entries first', () => {
+test('stays below its limit and evicts the oldest entries first', async () => {
   const reads = fc.array(fc.tuple(fc.nat(30), fc.nat(9000)), { maxLength: 300 })
-  fc.assert(
+  await fc.assert(
     fc.property(reads, fc.constantFrom(0, 5000, 100_000), (reads, bytesMax) => {
       const cache = new ValueCache(bytesMax)
       const entries = Array.from({ length: 31 }, (_, i) => new KeyEntry(`${i}`))

@@ -24,7 +24,7 @@ function event(key: string, valueBytes = 1): SharedEvent {
 }
 
 describe('SharedEvent', () => {
-  test('has the same bytes as the generated codec writes', () => {
+  test('has the same bytes as the generated codec writes', async () => {
     const number = fc.oneof(fc.nat(2), fc.maxSafeNat())
     const stored = fc.record({
       key: fc
@@ -37,7 +37,7 @@ describe('SharedEvent', () => {
       lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
     })
     const toMessage = (one: StoredKv) => ({ ...one, key: Buffer.from(one.key, 'latin1') })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.boolean(),
         stored,

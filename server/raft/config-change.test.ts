@@ -54,12 +54,12 @@ describe('change', () => {
   })
 })
 
-test('the majorities before and after each change overlap', () => {
+test('the majorities before and after each change overlap', async () => {
   const step = fc.tuple(
     fc.constantFrom(ADD_VOTER, ADD_LEARNER, REMOVE, UPDATE),
     fc.integer({ min: 1, max: 6 }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       let current = conf([1, 2, 3])
       for (const each of steps) {

@@ -26,12 +26,12 @@ describe('window', () => {
     expect(window).toMatchObject({ full: false, bytes: 0, count: 0 })
   })
 
-  test('behaves like a list of messages', () => {
+  test('behaves like a list of messages', async () => {
     const step = fc.oneof(
       fc.record({ free: fc.constant(false), size: fc.nat(9) }),
       fc.record({ free: fc.constant(true), size: fc.nat(9) }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 20 }),
         fc.nat(40),

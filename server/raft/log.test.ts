@@ -198,12 +198,12 @@ describe('compaction', () => {
   })
 })
 
-test('findConflictByTerm() returns the same position as a linear search', () => {
+test('findConflictByTerm() returns the same position as a linear search', async () => {
   const terms = fc.array(fc.nat(3), { maxLength: 12 }).map((steps) => {
     let term = 1
     return steps.map((step) => (term += step))
   })
-  fc.assert(
+  await fc.assert(
     fc.property(terms, fc.integer({ min: 1, max: 16 }), fc.nat(20), (held, index, term) => {
       const log = logOf(...held)
       let walk = Math.min(index, log.last)

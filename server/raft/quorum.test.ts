@@ -41,8 +41,8 @@ describe('majority', () => {
     expect(majorityVote([])).toBe('lost')
   })
 
-  test('determines the same index as a slow implementation', () => {
-    fc.assert(
+  test('determines the same index as a slow implementation', async () => {
+    await fc.assert(
       fc.property(indexes, (reached) => {
         expect(majorityIndex([...reached])).toBe(slowIndex(reached))
       }),
@@ -50,8 +50,8 @@ describe('majority', () => {
     )
   })
 
-  test('decides a vote in the same way as a slow implementation', () => {
-    fc.assert(
+  test('decides a vote in the same way as a slow implementation', async () => {
+    await fc.assert(
       fc.property(votes, (cast) => {
         expect(majorityVote(cast)).toBe(slowVote(cast))
       }),

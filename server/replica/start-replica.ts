@@ -32,8 +32,7 @@ const OPTION_NAMES = [
 ] as const
 
 type OptionName =
-  | (typeof OPTION_NAMES)[number]
-  | Extract<keyof ServerOptions, `peer${string}` | `tls${string}`>
+  (typeof OPTION_NAMES)[number] | Extract<keyof ServerOptions, `peer${string}` | `tls${string}`>
 
 /** Options for {@link startReplica}. They have the same meaning as for a server. */
 export interface ReplicaOptions extends Pick<ServerOptions, OptionName> {

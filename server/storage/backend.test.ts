@@ -166,7 +166,7 @@ describe('backend', () => {
       { weight: 2, arbitrary: fc.tuple(fc.constant('complete' as const)) },
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 200, size: 'max' }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 200, size: 'max' }), async (steps) => {
         const { clock, database, backend } = await setup()
         const model = { a: new Map<string, string>(), b: new Map<string, string>() }
         for (const [at, step] of steps.entries()) {

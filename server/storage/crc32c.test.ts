@@ -23,8 +23,8 @@ describe('crc32c', () => {
     expect(crc32c(Buffer.from('123456789'))).toBe(0xe3069283)
   })
 
-  test('equals the bitwise CRC for every length and offset', () => {
-    fc.assert(
+  test('equals the bitwise CRC for every length and offset', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 70 }),
@@ -40,8 +40,8 @@ describe('crc32c', () => {
     )
   })
 
-  test('continues from the CRC of the preceding bytes', () => {
-    fc.assert(
+  test('continues from the CRC of the preceding bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), fc.uint8Array(), (a, b) => {
         expect(crc32c(b, crc32c(a))).toBe(bitwiseCrc(Buffer.concat([a, b])))
       }),

@@ -167,7 +167,7 @@ export async function listNames(disk: Disk, directory: string): Promise<string[]
  * its parent has been synced.
  */
 async function syncAncestors(disk: Disk, path: string): Promise<void> {
-  for (let at = path; dirname(at) !== at; ) {
+  for (let at = path; dirname(at) !== at;) {
     at = dirname(at)
     try {
       await disk.syncDirectory(at)

@@ -10,8 +10,8 @@ const write = fc.record({
 })
 
 describe('an overlay', () => {
-  test('returns the last write to each key, in key order, even if a range was read between writes', () => {
-    fc.assert(
+  test('returns the last write to each key, in key order, even if a range was read between writes', async () => {
+    await fc.assert(
       fc.property(fc.array(write), fc.nat(20), (writes, readAt) => {
         const overlay = new Overlay()
         const last = new Map<string, Uint8Array | null>()

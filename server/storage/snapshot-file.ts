@@ -74,7 +74,7 @@ async function readMetadata(disk: Disk, path: string): Promise<SnapshotMetadata 
         metadata = found
       },
     })
-    for (let at = 0; at < end && !metadata; ) {
+    for (let at = 0; at < end && !metadata;) {
       const chunk = await file.readAt(at, Math.min(HEAD_READ_BYTES, end - at))
       if (chunk.length === 0) break
       decoder.feed(chunk)
@@ -103,7 +103,7 @@ export async function readSnapshotFile(
 ): Promise<void> {
   const file = await disk.open(path, 'read')
   try {
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const chunk = await file.readAt(at, READ_BYTES)
       if (chunk.length === 0) break
       decoder.feed(chunk)

@@ -180,7 +180,7 @@ describe('snapshot', () => {
     )
     const table = fc.dictionary(key, value, { maxKeys: 40 })
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.record({ kv: table, lease: table, meta: table }),
         fc.integer({ min: 1, max: 100_000 }),
         async (content, chunkBytes) => {

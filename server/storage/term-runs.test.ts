@@ -4,13 +4,13 @@ import { expect, test } from '@jest/globals'
 import fc from '../../test/support/fast-check.js'
 import { TermRuns } from './term-runs.js'
 
-test('returns the term of every entry after overwrites and compactions', () => {
+test('returns the term of every entry after overwrites and compactions', async () => {
   const step = fc.record({
     back: fc.nat(5),
     newTerm: fc.boolean(),
     forget: fc.integer({ min: 0, max: 9 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const runs = new TermRuns(10, 1)
       const terms = new Map([[10, 1]])

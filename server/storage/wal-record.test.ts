@@ -29,12 +29,12 @@ function write(payloads: readonly Uint8Array[], start = START): Buffer {
 }
 
 describe('records', () => {
-  test('are decoded in order, each with a CRC that is seeded with the previous one', () => {
+  test('are decoded in order, each with a CRC that is seeded with the previous one', async () => {
     const payload = fc.oneof(
       fc.uint8Array({ maxLength: 50 }),
       fc.uint8Array({ minLength: 2000, maxLength: 9000, size: 'max' }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(payload, { minLength: 1, maxLength: 40 }), (payloads) => {
         const bytes = write(payloads)
         let at = 0
@@ -91,8 +91,8 @@ describe('records', () => {
   })
 })
 
-test('integers below 2^53 are stored as little-endian 64-bit integers', () => {
-  fc.assert(
+test('integers below 2^53 are stored as little-endian 64-bit integers', async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (value) => {
       const bytes = Buffer.alloc(8)
       writeUint53(bytes, value, 0)

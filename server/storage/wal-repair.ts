@@ -44,7 +44,7 @@ export async function repairWal(
 }
 
 async function rewrite(file: File, from: number, to: number): Promise<void> {
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const bytes = await readFully(file, at, Math.min(REWRITE_BYTES, to - at))
     if (bytes.length === 0) throw new Error('the log became shorter while it was being opened')
     await file.writeAt(at, [bytes])

@@ -136,7 +136,7 @@ async function inspectTail(
   segmentCrc: number,
 ): Promise<{ readonly damaged: boolean; readonly lastWritten: number }> {
   let lastWritten = from
-  for (let at = from; at < window.size; ) {
+  for (let at = from; at < window.size;) {
     const bytes = await window.view(at, SEARCH_BYTES)
     if (bytes.length === 0) break
     const isZero = bytes.equals(ZEROS.subarray(0, bytes.length))

@@ -19,13 +19,7 @@ export const ROOT = ''
 
 /** The kind of a change. */
 export type WriteAction =
-  | 'set'
-  | 'create'
-  | 'update'
-  | 'compareAndSwap'
-  | 'delete'
-  | 'compareAndDelete'
-  | 'expire'
+  'set' | 'create' | 'update' | 'compareAndSwap' | 'delete' | 'compareAndDelete' | 'expire'
 
 /** The details that v3 does not store. A file without a record has been `set` without a TTL. */
 export interface V2Record {

@@ -21,7 +21,7 @@ async function start(refusal: http2.OutgoingHttpHeaders) {
   const upstream = http2.connect(cluster.endpoints[0]!).on('error', () => {})
   const [refused, sessions] = [new EventEmitter(), new Set<http2.Http2Session>()]
   let routed = '/'
-  const proxy = http2.createServer().on('stream', (stream, headers) => {
+  const proxy = http2.createServer().on('stream', (stream: http2.ServerHttp2Stream, headers) => {
     sessions.add(stream.on('error', () => {}).session!)
     if (headers[':path']!.startsWith(routed)) return forward(stream, upstream.request(headers))
     stream.resume().respond(refusal, { endStream: true })

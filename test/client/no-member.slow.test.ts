@@ -1,7 +1,7 @@
 /** Errors for endpoints that are not members. They give the reason without terms from grpc-js. */
 
 import { createServer as createHttp } from 'node:http'
-import { createServer as createHttp2 } from 'node:http2'
+import { createServer as createHttp2, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo, Server } from 'node:net'
 import { afterEach, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
@@ -32,7 +32,7 @@ const webServer = () => listening(createHttp((_, response) => response.end('hell
  */
 function proxy(status: number): Promise<string> {
   const server = createHttp2()
-  server.on('stream', (stream) => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     stream.on('error', () => {})
     // Read the request, because Node would otherwise reset a stream that the client has not ended.
     stream.resume()

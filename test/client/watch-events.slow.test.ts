@@ -50,7 +50,7 @@ subject('watch events', (server) => {
     const batches = watcher.batches()
     const reported = async (upTo: number) => {
       const values: string[] = []
-      for (let revision = 0; revision < upTo; ) {
+      for (let revision = 0; revision < upTo;) {
         const batch = (await batches.next()).value!
         if (batch.relisted !== undefined) expect(batch.relisted.complete).toBe(false)
         for (const event of batch.events)

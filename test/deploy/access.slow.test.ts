@@ -5,7 +5,7 @@
 
 import { existsSync, rmSync } from 'node:fs'
 import { expect, jest, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { connectPatiently } from '../support/client/patient.js'
 import { STAND_IN_TOOLS, type StandInCluster } from '../support/deploy/stand-in-cluster.js'
 import { createMachines } from '../support/deploy/stand-in-machines.js'
@@ -158,7 +158,7 @@ describeWithTools(STAND_IN_TOOLS, 'after any commands', () => {
     await operator.cluster.mustDeploy()
     // Each sequence continues from the last, since a new cluster would take longer than the steps.
     const steps = fc.array<Step>(STEP, { minLength: 20, maxLength: 20 })
-    const property = fc.asyncProperty(steps, async (sequence) => {
+    const property = fc.property(steps, async (sequence) => {
       for (const step of sequence) await operator.run(step).then(() => operator.check())
     })
     const numRuns = Number(process.env['TEST_SEEDS'] ?? byDepth(2, 4))

@@ -77,7 +77,7 @@ function normalize(type: string, bytes: Uint8Array): Uint8Array {
 
 function toJson(type: string, message: Uint8Array): string {
   const parts = encodeJson(type, [message])
-  for (let text = ''; ; ) {
+  for (let text = ''; ;) {
     const { done, value } = parts.next()
     text += value
     if (done) return text

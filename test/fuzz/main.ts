@@ -115,7 +115,7 @@ function runInThread(target: FuzzTarget, task: Task): Promise<FuzzWorkerResult> 
     worker.on('message', (message: FuzzWorkerResult) => {
       reported = message
     })
-    worker.on('error', (error) => failed(`uncaught error: ${error.stack ?? error}`))
+    worker.on('error', (error: Error) => failed(`uncaught error: ${error.stack ?? error}`))
     worker.on('exit', () => {
       clearInterval(watch)
       resolve(reported ?? { cases: last, failure: { message: 'the thread exited', file: '' } })

@@ -9,12 +9,7 @@ import type { SeededRandom } from '../support/random.js'
 
 /** Any JSON value. */
 export type Json =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly Json[]
-  | { readonly [key: string]: Json | undefined }
+  null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json | undefined }
 
 /** A fuzz target. */
 export interface FuzzTarget {

@@ -12,7 +12,6 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
 import { byDepth, sampleCases } from '../support/depth.js'
-import { findNode } from '../support/node-versions.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
@@ -25,7 +24,6 @@ import { LOCKS_ON_DISK, LOCKS_WITH_CLIENT } from './programs.js'
 const COMMAND_MS_MAX = 600_000
 jest.setTimeout(2 * COMMAND_MS_MAX)
 
-const NODES = Object.entries({ NODE: process.execPath, NODE22: findNode(22), NODE24: findNode(24) })
 const MANAGERS = {
   npm: 'npm',
   pnpm: findTool('pnpm', 'PNPM_BIN'),
@@ -35,7 +33,7 @@ type Manager = keyof typeof MANAGERS
 
 const TEST_TOOLS = [
   ...['jest@30.5.2', 'ts-jest@29.4.15', 'typescript@5.9.3', 'vitest@4.1.12'],
-  ...['@types/jest@30.0.0', '@types/node@20.19.43', 'undici@7.30.5', '@opentelemetry/api@1.9.1'],
+  ...['@types/jest@30.0.0', '@types/node@26.6.13', 'undici@8.14.1', '@opentelemetry/api@1.9.1'],
 ]
 /** The oldest versions that our ranges allow, which the project with npm asks for itself. */
 const OLDEST = Object.entries<string>(
@@ -233,18 +231,16 @@ describeWithTools(REGISTRY, 'installing', () => {
       }
     })
 
-    for (const [name, node] of NODES)
-      testWithTools({ [name]: node }, `runs a cluster on disk with ${name}`, async () => {
-        await writeFiles(at, { 'disk.mjs': LOCKS_ON_DISK })
-        expect(await run(at, node!, 'disk.mjs', name)).toBe('locked\n')
-      })
+    test('runs a cluster on disk', async () => {
+      await writeFiles(at, { 'disk.mjs': LOCKS_ON_DISK })
+      expect(await run(at, process.execPath, 'disk.mjs', 'data')).toBe('locked\n')
+    })
 
-    for (const [name, node] of sampleCases(NODES, 1)) {
-      testWithTools({ [name]: node }, `works in ts-jest with ${name}`, () => {
-        // NestJS 10 sets `commonjs`, and NestJS 11 `nodenext`.
-        const module =
-          name === 'NODE' ? { module: 'commonjs' } : { module: 'nodenext', isolatedModules: true }
-        return runTests(node!, 'jest/bin/jest.js', {
+    // NestJS 10 sets `commonjs`, and NestJS 11 `nodenext`.
+    const modules = [{ module: 'commonjs' }, { module: 'nodenext', isolatedModules: true }]
+    for (const module of sampleCases(modules, 1)) {
+      test(`works in ts-jest with ${module.module}`, () => {
+        return runTests(process.execPath, 'jest/bin/jest.js', {
           'package.json': { jest: NEST_JEST },
           'tsconfig.json': { compilerOptions: { target: 'ES2021', skipLibCheck: true, ...module } },
           'lock.spec.ts': spec,

@@ -3,7 +3,6 @@
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { expect } from '@jest/globals'
-import { findNode } from '../support/node-versions.js'
 import { COMMAND } from '../support/processes/process-cluster.js'
 import { testWithTools } from '../support/skip.js'
 import { createDirectory, DISK_PROGRAM, run, runDiskProgram } from './run.js'
@@ -38,8 +37,7 @@ testWithTools(
   { prlimit },
   'two members, and a restore, run in 8 GiB of address space',
   async () => {
-    // Node 22 reserves more than that as soon as a program imports `node:http`.
-    const node = ['prlimit', `--as=${8 * 2 ** 30}`, findNode(22) ?? process.execPath]
+    const node = ['prlimit', `--as=${8 * 2 ** 30}`, process.execPath]
     const cwd = createDirectory()
     const result = await runDiskProgram([...node, DISK_PROGRAM], { cwd })
     expect(result).toEqual({ status: 0, output: 'ok\n' })

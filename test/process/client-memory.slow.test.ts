@@ -41,7 +41,7 @@ afterEach(async () => {
 
 /** Repeats `open` in batches until it rejects, and returns the error. */
 async function leak(open: (i: number) => Promise<unknown>, batch = 200): Promise<unknown> {
-  for (let i = 0; ; ) {
+  for (let i = 0; ;) {
     const results = await Promise.allSettled(Array.from({ length: batch }, () => open(i++)))
     const failure = results.find((result) => result.status === 'rejected')
     if (failure !== undefined) return failure.reason

@@ -99,7 +99,7 @@ test('a member that is killed while it copies keeps its data, and removes the co
   for (let i = 0; i < 30; i++) await client.kv.put(`large/${i}`, Buffer.alloc(MIB, i))
   const hash = await member.hashKv()
   const copy = `${path}.defrag`
-  for (let isInterrupted = false; !isInterrupted; ) {
+  for (let isInterrupted = false; !isInterrupted;) {
     let isDone = false
     void Promise.allSettled([client.maintenance.defragment(member.endpoint)]).then(
       () => (isDone = true),

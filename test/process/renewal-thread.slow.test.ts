@@ -5,7 +5,6 @@ import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { Coordinator } from '../../recipes/index.js'
-import { findNode } from '../support/node-versions.js'
 import { ROOT, runProgram } from '../support/packed.js'
 import {
   etcdServer,
@@ -13,7 +12,7 @@ import {
   ProcessCluster,
   waitFor,
 } from '../support/processes/process-cluster.js'
-import { describeWithTools, LINUX, testWithTools } from '../support/skip.js'
+import { describeWithTools, LINUX } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 
 const etcd = findEtcd()
@@ -63,15 +62,10 @@ for (const server of ['conclave', 'etcd'])
     })
 
     if (server === 'etcd') return
-    // Node 24 reserves over 1.4 GiB before it runs any program.
-    for (const [name, node, limitGiB] of [
-      ['NODE', process.execPath, process.versions.node < '24' ? 1.5 : 1.875],
-      ['NODE22', findNode(22), 1.5],
-      ['NODE24', findNode(24), 1.875],
-    ] as const)
-      testWithTools({ [name]: node }, `${name} works in ${limitGiB} GiB of addresses`, async () => {
-        const body = `console.log(await app.lock('a', () => block(5_000))); await app.close()`
-        const output = await run(body, node, `${limitGiB * 2 ** 20}`)
-        expect(output).toMatchObject({ code: 0, stdout: 'timed-out\n' })
-      })
+    // Node reserves over 1.4 GiB before it runs any program.
+    test('works in 1.875 GiB of addresses', async () => {
+      const body = `console.log(await app.lock('a', () => block(5_000))); await app.close()`
+      const output = await run(body, process.execPath, `${1.875 * 2 ** 20}`)
+      expect(output).toMatchObject({ code: 0, stdout: 'timed-out\n' })
+    })
   })

@@ -6,11 +6,9 @@ import { tracingChannel } from 'node:diagnostics_channel'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, connect } from '../../client/index.js'
-import { promiseWithResolvers } from '../../client/internal.js'
 import { Config, Coordinator, RWLock, Semaphore, stm } from '../../recipes/index.js'
 import { startCluster } from '../../server/index.js'
 import { cleanups } from '../support/cleanups.js'
-import { testWithNode } from '../support/node-versions.js'
 
 const TENANTS = ['red', 'blue']
 const tenant = new AsyncLocalStorage<string>()
@@ -65,7 +63,7 @@ test.each(Object.keys(BACKGROUND))('each %s starts in a clean context', async (k
   const app = createApp()
   const observe = async (name: string) => {
     const seen: unknown[] = []
-    const { promise, resolve } = promiseWithResolvers<string>()
+    const { promise, resolve } = Promise.withResolvers<string>()
     await tenant.run(name, BACKGROUND[kind]!, app, name, () => {
       if (seen.push(tenant.getStore() ?? 'none') === 2) resolve(seen.join())
       tenant.enterWith('the run before')
@@ -114,7 +112,7 @@ test('the callback of a call keeps the context of its caller, also after a wait'
   config.close()
 })
 
-async function expectCleanAfterLateLoad(node: string): Promise<void> {
+test('the context is clean even if a request has loaded the package', async () => {
   const program = `
     const tenant = new (require('node:async_hooks').AsyncLocalStorage)()
     tenant.run('red', () => {
@@ -122,10 +120,5 @@ async function expectCleanAfterLateLoad(node: string): Promise<void> {
       const app = new Coordinator({ service: 'late', endpoints: ${JSON.stringify(cluster.endpoints)} })
       app.lead('sync', () => app.close(console.log(String(tenant.getStore()))))
     })`
-  expect((await promisify(execFile)(node, ['-e', program])).stdout).toBe('undefined\n')
-}
-
-const LATE_LOAD = 'the context is clean even if a request has loaded the package'
-test(LATE_LOAD, () => expectCleanAfterLateLoad(process.execPath))
-for (const major of [22, 24] as const)
-  testWithNode(major, `${LATE_LOAD}, on Node ${major}`, expectCleanAfterLateLoad)
+  expect((await promisify(execFile)(process.execPath, ['-e', program])).stdout).toBe('undefined\n')
+})

@@ -1,7 +1,7 @@
 /** Builds released versions from the history of this repository. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
@@ -94,6 +94,9 @@ async function compile(commit: string, directory: string): Promise<void> {
   const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
   const entryPoints = files.filter((path) => path.endsWith('.ts'))
   await build({ absWorkingDir: directory, entryPoints, outdir: 'dist', target: 'node20' })
+  // The releases import its default export, which version 8 lacks.
+  mkdirSync(join(directory, 'node_modules'))
+  symlinkSync(resolve('node_modules/cross-spawn-7'), join(directory, 'node_modules/cross-spawn'))
   const script = join(directory, 'scripts/renewal-thread.mjs')
   if (!existsSync(script)) return
   const program = `(await import('${pathToFileURL(script)}')).writeRenewalThread(process.cwd())`

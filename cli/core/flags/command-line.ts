@@ -73,7 +73,7 @@ function moveEarlyFlags(root: Command, words: readonly string[]): readonly strin
   const rest = [...words]
   const path: string[] = []
   const early: string[] = []
-  for (let command = root; command.commands.length > 0; ) {
+  for (let command = root; command.commands.length > 0;) {
     const word = rest.shift() ?? ''
     if (/^-./.test(word)) {
       const { option, value } = findOption(command, word)

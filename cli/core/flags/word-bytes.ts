@@ -14,7 +14,7 @@ export function decodeWord(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes)
   if (isUtf8(buffer)) return buffer.toString()
   let word = ''
-  for (let at = 0; at < buffer.length; ) {
+  for (let at = 0; at < buffer.length;) {
     const first = buffer[at]!
     const length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4
     const character = buffer.subarray(at, at + length)

@@ -3,7 +3,7 @@
 import { type ChildProcess, execFile, type SpawnOptions } from 'node:child_process'
 import { constants } from 'node:os'
 import { join } from 'node:path'
-import spawn from 'cross-spawn'
+import { spawn } from 'cross-spawn'
 import { CliError, ExitCode } from '../../core/cli-error.js'
 
 /** Signals within this many milliseconds count as one: `npx` repeats the terminal's Ctrl-C. */

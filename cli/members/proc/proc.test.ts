@@ -61,9 +61,9 @@ testWithTools(POSIX, 'start fails for an unknown name, also after --', async () 
     })
 })
 
-test('a command can be continued at any space', () => {
+test('a command can be continued at any space', async () => {
   const words = fc.array(fc.stringMatching(/^[\w:=#$'"-]+$/), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(words, (parts) => {
       expect(parseProcfile(`a: ${parts.join(' \\\n  ')}`)).toEqual([
         { name: 'a', command: parts.join(' ') },
@@ -84,8 +84,8 @@ describe('.env', () => {
     expect(applyEnvFile(text, { SET: 'old' })['A']).toBe(value)
   })
 
-  test('any value can be quoted', () => {
-    fc.assert(
+  test('any value can be quoted', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'nA"\'\\$#{}= \né') }), (value) => {
         const text = `A="${value.replace(/["\\$]/g, '\\$&')}"\nB=1`
         expect(applyEnvFile(text, {})).toEqual({ A: value, B: '1' })

@@ -1,7 +1,7 @@
 /** Retries, slices and wake-ups for the loops of the exporter. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { nextTurn, promiseWithResolvers, toError } from '../../../client/internal.js'
+import { nextTurn, toError } from '../../../client/internal.js'
 import { BackOff, FailureReporter, onAbort } from '../../../recipes/internal.js'
 
 const SLICE_ITEMS = 200
@@ -62,7 +62,7 @@ export async function visitInSlices<T>(
 
 /** Tells one loop that it has work. */
 export class WakeUp {
-  #woken = promiseWithResolvers<void>()
+  #woken = Promise.withResolvers<void>()
 
   /** Ends the current wait, or else the next one. */
   readonly wake = (): void => this.#woken.resolve()
@@ -72,7 +72,7 @@ export class WakeUp {
     const removeListener = onAbort(signal, this.wake)
     await this.#woken.promise
     removeListener()
-    this.#woken = promiseWithResolvers()
+    this.#woken = Promise.withResolvers()
     signal.throwIfAborted()
   }
 }

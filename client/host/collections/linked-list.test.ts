@@ -4,9 +4,9 @@ import { expect, test } from '@jest/globals'
 import fc from '../../../test/support/fast-check.js'
 import { type Link, LinkedList } from './linked-list.js'
 
-test('keeps the same values as a Set, even if a value is removed twice', () => {
+test('keeps the same values as a Set, even if a value is removed twice', async () => {
   const steps = fc.array(fc.option(fc.nat(), { freq: 2 }))
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (removals) => {
       const [list, set] = [new LinkedList<number>(), new Set<number>()]
       const links: Link<number>[] = []

@@ -1,8 +1,8 @@
 /** Loads `node:http` without its WebSocket client. */
 
 /**
- * Returns `node:http`. On Node 22, an `import` of it also starts the WebAssembly of the WebSocket
- * client, which reserves 10 GiB of address space, and ends the process if a limit forbids that.
+ * Returns `node:http`. An `import` of it also loads the WebSocket client, which takes 40 ms and
+ * 17 MB.
  */
 export function loadHttp(): typeof import('node:http') {
   return process.getBuiltinModule('node:http')

@@ -32,20 +32,12 @@ export function noticeChannel<Notice extends object>(name: string): NoticeChanne
 
 /** Returns the tracing channel with this name: `tracing:<name>:start` and so on. */
 export function callChannel<Context extends object>(name: string): CallChannel<Context> {
-  const channels = tracingChannel<unknown, Context>(name)
-  const { start, end, asyncStart, asyncEnd, error } = channels
+  const channels = tracingChannel<Context>(name)
   return {
-    // TracingChannel has no hasSubscribers before Node 20.13.
     get hasSubscribers() {
-      return (
-        start.hasSubscribers ||
-        asyncEnd.hasSubscribers ||
-        error.hasSubscribers ||
-        end.hasSubscribers ||
-        asyncStart.hasSubscribers
-      )
+      return channels.hasSubscribers
     },
-    trace: (call, context) => channels.tracePromise(call, context) as ReturnType<typeof call>,
+    trace: (call, context) => channels.tracePromise(call, context),
   }
 }
 
@@ -65,7 +57,7 @@ export function onCall<Context extends object>(
   started: (context: Context) => void,
   ended: (context: Context) => void,
 ): () => void {
-  const channels = tracingChannel<unknown, Context>(name)
+  const channels = tracingChannel<Context>(name)
   const subscriber = { start: started, end() {}, asyncStart() {}, asyncEnd: ended, error() {} }
   channels.subscribe(subscriber)
   return () => channels.unsubscribe(subscriber)

@@ -6,10 +6,9 @@ const TYPE = 'conclave.background'
 
 const root = new AsyncResource(TYPE)
 // A program may load this module during a request, and Node has no call that leaves all contexts.
-// These symbols hold the inherited stores: the first up to Node 22, the second from Node 24.
+// This symbol holds the inherited stores.
 for (const key of Object.getOwnPropertySymbols(root))
-  if (key.description === 'kResourceStore' || key.description === 'context_frame')
-    Reflect.set(root, key, undefined)
+  if (key.description === 'context_frame') Reflect.set(root, key, undefined)
 // Otherwise `jest --detectOpenHandles` reports it. It still works as a scope.
 root.emitDestroy()
 

@@ -1,7 +1,7 @@
 /** Which parts of a text count as secrets. */
 
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { hidePasswords } from './hide-passwords.js'
 
 const RUNS = { seed: 98, numRuns: 5_000 }
@@ -87,14 +87,14 @@ const withSecret = fc.oneof(
     .chain((json) => fc.constantFrom(json, JSON.stringify(json))),
 )
 
-test('ordinary text stays', () => {
-  fc.assert(
+test('ordinary text stays', async () => {
+  await fc.assert(
     fc.property(sentence, (text) => hidePasswords(text) === text),
     RUNS,
   )
 })
 
-test('no secret survives, and the text around it stays', () => {
+test('no secret survives, and the text around it stays', async () => {
   const property = fc.property(sentence, withSecret, sentence, (before, text, after) => {
     const hidden = hidePasswords(text)
     expect(hidden).not.toContain('§')
@@ -103,7 +103,7 @@ test('no secret survives, and the text around it stays', () => {
     // A quoted secret that looks like a URL is a doubtful one, which can take its closing quote.
     if (!/^["{].*(\/\/|\?.+=)/s.test(text)) expect(whole).toBe(`${before} ${hidden} ${after}`)
   })
-  fc.assert(property, RUNS)
+  await fc.assert(property, RUNS)
 })
 
 const PARTS = [
@@ -120,14 +120,14 @@ const PARTS = [
   '***',
 ]
 
-test('hiding twice equals hiding once', () => {
+test('hiding twice equals hiding once', async () => {
   const text = fc.oneof(
     withSecret,
     toText(PARTS),
     toText(PARTS).map((rest) => `a://${rest}`),
   )
   const property = fc.property(text.map(hidePasswords), (once) => hidePasswords(once) === once)
-  fc.assert(property, RUNS)
+  await fc.assert(property, RUNS)
 })
 
 // In quadratic time, each of these would take far longer than a test may.

@@ -20,7 +20,6 @@ export function createVerifyingContext(
   ca: string | Uint8Array | undefined,
 ): TlsContext {
   const authorities = splitCertificates(ca ?? '')
-  // Without `ca`, the flag would make Node 20 forget NODE_EXTRA_CA_CERTS.
   const trust = ca ? { ca: authorities, allowPartialTrustChain: true } : {}
   return { secureContext: createSecureContext({ ...options, ...trust }), authorities }
 }

@@ -200,7 +200,7 @@ function listTimes(earliestMs: number, nowMs: number, spanMs: number): number[] 
 function listRevisions(first: number, last: number): number[] {
   const stepsPerSize = Math.max(2, Math.floor(SAMPLES_MAX / Math.log2(last - first + 2)))
   const revisions: number[] = []
-  for (let revision = last; revision >= first && revisions.length < SAMPLES_MAX; ) {
+  for (let revision = last; revision >= first && revisions.length < SAMPLES_MAX;) {
     revisions.push(revision)
     const step = 2 ** Math.floor(revisions.length / stepsPerSize)
     revision = Math.floor((revision - 1) / step) * step

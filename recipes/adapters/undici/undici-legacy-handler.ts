@@ -1,5 +1,5 @@
 /**
- * Adapts handlers with undici's older interface, which Node's own `fetch` uses up to Node 24.
+ * Adapts handlers with undici's older interface, which the calls of undici 7 use.
  * undici 8 no longer converts them, and the conversion in undici 7 merges repeated headers.
  */
 
@@ -8,10 +8,20 @@ import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 
 type Controller = Dispatcher.DispatchController
-type Handler = Dispatcher.DispatchHandler
+
+/** A handler with the older interface. */
+interface Handler {
+  onConnect?(abort: (reason?: Error) => void, context: unknown): void
+  onUpgrade?(status: number, headers: Buffer[], socket: Duplex): void
+  onResponseStarted?(): void
+  onHeaders?(status: number, headers: Buffer[], resume: () => void, statusMessage: string): boolean
+  onData?(chunk: Buffer): boolean
+  onComplete?(trailers: Buffer[]): void
+  onError?(error: Error): void
+}
 
 /** A handler with the current interface, which calls one with the older interface. */
-export class LegacyHandlerAdapter implements Handler {
+export class LegacyHandlerAdapter implements Dispatcher.DispatchHandler {
   readonly #handler: Handler
 
   constructor(handler: Handler) {
@@ -19,9 +29,7 @@ export class LegacyHandlerAdapter implements Handler {
   }
 
   onRequestStart(controller: Controller, context: unknown): void {
-    const onConnect: ((abort: (reason?: Error) => void, context: unknown) => void) | undefined =
-      this.#handler.onConnect
-    onConnect?.call(this.#handler, (reason) => controller.abort(reason!), context)
+    this.#handler.onConnect?.((reason) => controller.abort(reason!), context)
   }
 
   onRequestUpgrade(
@@ -53,7 +61,7 @@ export class LegacyHandlerAdapter implements Handler {
   }
 
   onResponseEnd(_: Controller, trailers: IncomingHttpHeaders): void {
-    this.#handler.onComplete?.(toRawHeaders(trailers) as never)
+    this.#handler.onComplete?.(toRawHeaders(trailers))
   }
 
   onResponseError(_: Controller, error: Error): void {

@@ -7,7 +7,7 @@ import { type HttpAgent, HttpAttempt, isSafeMethod } from '../../registry/host/h
 import { getDirectAgent, getGlobalAgent } from './global-agent.js'
 import type { ServiceCall } from './service-call.js'
 
-/** The handler that `fetch` passes to a dispatcher. It has `onError` up to Node 24. */
+/** The handler that `fetch` passes to a dispatcher. That of undici 7 has `onError`. */
 interface FetchHandler {
   onError?(error: unknown): void
   onResponseError?(controller: null, error: unknown): void
@@ -150,7 +150,6 @@ function watchUpload(body: ReadableStream, onError: () => void): ReadableStream 
 /** Returns the options with which `fetch` sends a request when it gets a URL instead of the `Request`. */
 async function readOptions(request: Request, isStream: boolean): Promise<RequestInit> {
   const { method, headers, signal, integrity, cache } = request
-  // Node 20 cannot send an `ArrayBuffer` again after a redirect.
-  const body = isStream ? request.body : request.body && new Blob([await request.arrayBuffer()])
+  const body = isStream ? request.body : request.body && (await request.arrayBuffer())
   return { method, headers, signal, integrity, body, ...(cache !== 'default' && { cache }) }
 }

@@ -8,7 +8,6 @@
 
 import { runInThisContext } from 'node:vm'
 import type { HttpAgent } from '../../registry/host/http-attempt.js'
-import { type Pool, withoutIdlePools } from './idle-pools.js'
 
 /** The version of the handler's interface. */
 type Version = 1 | 2
@@ -28,16 +27,10 @@ export function getDirectAgent(version: Version): HttpAgent {
   const agent = getGlobalAgent(version)
   let direct = directAgents.get(agent)
   if (direct === undefined) {
-    direct = limitPools(bypassProxy(agent) ?? bypassWrappedProxy(agent) ?? agent)
+    direct = bypassProxy(agent) ?? bypassWrappedProxy(agent) ?? agent
     directAgents.set(agent, direct)
   }
   return direct
-}
-
-/** A `MockAgent` has a table with the same name, whose idle pools are the mocks. */
-function limitPools(agent: HttpAgent): HttpAgent {
-  const pools = readSymbol<Map<string, Pool>>(agent, 'clients')
-  return pools && /^_?Agent$/.test(agent.constructor.name) ? withoutIdlePools(agent, pools) : agent
 }
 
 /** Returns undefined unless the agent is an `EnvHttpProxyAgent` or a `ProxyAgent`. */

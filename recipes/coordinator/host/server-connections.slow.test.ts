@@ -9,7 +9,6 @@ import { buffer, text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import Fastify from 'fastify'
 import { WebSocket, WebSocketServer } from 'ws'
-import { promiseWithResolvers } from '../../../client/internal.js'
 import { testWithTools } from '../../../test/support/skip.js'
 import { makeCertificates } from '../../../test/support/tools/certificates.js'
 import { findTool } from '../../../test/support/tools/find-tool.js'
@@ -137,7 +136,7 @@ test('leaves WebSockets to the option idle until it has settled', async () => {
 
 test('waits for the response in another protocol than HTTP', async () => {
   const app = createApp()
-  const asked = promiseWithResolvers<net.Socket>()
+  const asked = Promise.withResolvers<net.Socket>()
   const server = net.createServer((socket) => socket.on('data', () => asked.resolve(socket)))
   const client = net.connect(await listen(server), HOST)
   await app.register({ server })

@@ -1,7 +1,6 @@
 /** Tracks the locks, permits and items that a program holds without a callback, for `close()`. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { promiseWithResolvers } from '../../../client/internal.js'
 import type { Work } from '../session/retained-keys.js'
 
 /** A lock, a permit or an item that has been handed out, until it is released or lost. */
@@ -18,7 +17,7 @@ const NAMED_MAX = 10
 /** The holds of a coordinator or a queue. */
 export class Holds {
   /** The promise exists once something waits for that hold. */
-  readonly #all = new Map<Hold, ReturnType<typeof promiseWithResolvers<void>> | undefined>()
+  readonly #all = new Map<Hold, PromiseWithResolvers<void> | undefined>()
   readonly #interrupted = new WeakSet<Hold>()
   readonly #parent: Holds | undefined
 
@@ -46,7 +45,7 @@ export class Holds {
   waitForRelease(): Promise<unknown> {
     return Promise.all(
       this.#list().map((hold) => {
-        const ended = this.#all.get(hold) ?? promiseWithResolvers<void>()
+        const ended = this.#all.get(hold) ?? Promise.withResolvers<void>()
         this.#all.set(hold, ended)
         return ended.promise
       }),

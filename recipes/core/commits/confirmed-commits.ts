@@ -149,7 +149,7 @@ export class ConfirmedCommits {
   }
 
   async #commit(transaction: TransactionSpec, waiting: WaitContext): Promise<CommitResult> {
-    for (let lostLeases = 0; ; ) {
+    for (let lostLeases = 0; ;) {
       const marker = await this.#markers.acquire()
       try {
         if (waiting.hasEnded) throw createAbortError(waiting)

@@ -70,7 +70,7 @@ export class Line {
   /** Joins, and waits until no key is in front. Returns the results of `request.reads`. */
   async wait(request: TurnRequest, signal: AbortSignal): Promise<readonly OpResult[]> {
     this.hadOthers = false
-    for (let place: number | undefined; ; ) {
+    for (let place: number | undefined; ;) {
       signal.throwIfAborted()
       const found = await this.#read(request, place)
       place = found?.place

@@ -50,7 +50,7 @@ test('equal and nested names on two sessions get the same locks as without mergi
     )
   const name = fc.constantFrom('a', 'a/b', 'a/b/c', 'a!', 'ab', 'b', 'c')
   const calls = fc.uniqueArray(fc.tuple(fc.nat(1), name), { maxLength: 4, selector: String })
-  const property = fc.asyncProperty(fc.option(name), calls, async (taken, wanted) => {
+  const property = fc.property(fc.option(name), calls, async (taken, wanted) => {
     const [blocker] = await acquireAll(other, taken === null ? [] : [taken])
     const tries = wanted.map(
       ([i, one]) =>

@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from '../../../client/index.js'
-import { LinkedList, promiseWithResolvers } from '../../../client/internal.js'
+import { LinkedList } from '../../../client/internal.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 
 /** A write in a line. All writes of one line have the same type of `data`. */
@@ -67,7 +67,7 @@ export class WriteLine<Data> {
 
   /** Adds a write, which must leave when it has ended. */
   join(data: Data, waiting: WaitContext): Turn {
-    const { promise: started, resolve: start } = promiseWithResolvers<void>()
+    const { promise: started, resolve: start } = Promise.withResolvers<void>()
     const place: Place<Data> = { data, waiting, start, isLate: false, isInRound: false }
     const link = this.#places.add(place)
     const turn: Turn = {

@@ -8,13 +8,7 @@ import {
   type Keyspace,
   type Lease,
 } from '../../../client/index.js'
-import {
-  type LeaseBinding,
-  measureBlockedMs,
-  onBlocked,
-  type PromiseWithResolvers,
-  promiseWithResolvers,
-} from '../../../client/internal.js'
+import { type LeaseBinding, measureBlockedMs, onBlocked } from '../../../client/internal.js'
 import type { LossReason } from '../errors.js'
 import type { LossFinding } from '../losses/loss.js'
 import { reportBlock } from '../losses/loss-reports.js'
@@ -121,7 +115,7 @@ export class LeaseRenewal implements KeepAliveListener {
 
   /** Resolves after the next renewal, or on {@link wakeWaiters}. */
   waitForRenewal(): Promise<void> {
-    this.#nextRenewal ??= promiseWithResolvers()
+    this.#nextRenewal ??= Promise.withResolvers()
     return this.#nextRenewal.promise
   }
 

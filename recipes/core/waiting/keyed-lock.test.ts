@@ -2,7 +2,6 @@
 
 import { expect, test } from '@jest/globals'
 import type { Keyspace } from '../../../client/index.js'
-import { promiseWithResolvers } from '../../../client/internal.js'
 import { type KeyedLockMode, withKeyedLock } from './keyed-lock.js'
 import { WaitContext } from './wait-context.js'
 
@@ -10,7 +9,7 @@ test('shared calls run together, and a call that gives up lets no exclusive one 
   const client = { clock: { now: () => 0 } } as Keyspace
   const started: string[] = []
   const call = (name: string, mode: KeyedLockMode, signal?: AbortSignal) => {
-    const { promise, resolve } = promiseWithResolvers<void>()
+    const { promise, resolve } = Promise.withResolvers<void>()
     const run = () => {
       started.push(name)
       return promise

@@ -4,7 +4,7 @@
  * implementation.
  */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /** A local time. */
 export interface LocalTime {

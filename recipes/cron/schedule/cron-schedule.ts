@@ -50,7 +50,7 @@ export class CronSchedule {
 
   /** Returns the first match at or after an instant. */
   atOrAfter(instant: number): number | undefined {
-    for (let at = instant; ; ) {
+    for (let at = instant; ;) {
       const period = this.#zone.periodAt(at)
       if (at === period.from && this.#hasMatchInGap(period)) return at
       at = Math.max(at, this.#findFirstInstant(period))
@@ -65,7 +65,7 @@ export class CronSchedule {
 
   /** Returns the last match at or before an instant. */
   atOrBefore(instant: number): number | undefined {
-    for (let at = instant; ; ) {
+    for (let at = instant; ;) {
       const period = this.#zone.periodAt(at)
       const match = this.#pattern.previous(at + period.offset)
       if (match === undefined) return undefined

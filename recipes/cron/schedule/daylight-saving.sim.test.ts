@@ -42,12 +42,12 @@ const RULES: readonly DstRule[] = ['debian', 'skip', 'twice']
 function runsOf(text: string, zone: string, dst: DstRule, scan: Scan): number[] {
   const schedule = parseSchedule(text, { timeZone: zone, dst })
   const forward: number[] = []
-  for (let at = schedule.next(scan.fromMs - 1); at !== undefined && at < scan.toMs; ) {
+  for (let at = schedule.next(scan.fromMs - 1); at !== undefined && at < scan.toMs;) {
     forward.push(at)
     at = schedule.next(at)
   }
   const backward: number[] = []
-  for (let at = schedule.previous(scan.toMs); at !== undefined && at >= scan.fromMs; ) {
+  for (let at = schedule.previous(scan.toMs); at !== undefined && at >= scan.fromMs;) {
     backward.push(at)
     at = schedule.previous(at)
   }
@@ -66,17 +66,17 @@ function runsOf(text: string, zone: string, dst: DstRule, scan: Scan): number[] 
 const numRuns = Number(process.env['CONCLAVE_CRON_RUNS'] ?? 10)
 
 describe.each(CHANGES)('%s, %s', (zone, _what, at) => {
-  test('schedules run in exactly the minutes that a scan of every minute finds', () => {
+  test('schedules run in exactly the minutes that a scan of every minute finds', async () => {
     const scan = new Scan(zone, Date.parse(at), 30 * HOUR_MS, MINUTE_MS)
     const judge = (made: GeneratedExpression) => {
       fc.pre(canRun(made))
       for (const dst of RULES)
         expect(runsOf(made.text, zone, dst, scan)).toEqual(scan.runs(made, dst))
     }
-    fc.assert(fc.property(expressions(scan.often), judge), { numRuns })
+    await fc.assert(fc.property(expressions(scan.often), judge), { numRuns })
   })
 
-  test('schedules run in exactly the seconds that a scan of every second finds', () => {
+  test('schedules run in exactly the seconds that a scan of every second finds', async () => {
     const scan = new Scan(zone, Date.parse(at), 3.25 * HOUR_MS, 1_000)
     const judge = (made: GeneratedExpression) => {
       fc.pre(canRun(made))
@@ -85,7 +85,7 @@ describe.each(CHANGES)('%s, %s', (zone, _what, at) => {
     }
     // Lists contain only a few seconds, which limits the number of runs.
     const made = expressions({ seconds: true, secondKinds: ['list'], ...scan.often })
-    fc.assert(fc.property(made, judge), { numRuns: Math.ceil(numRuns / 5) })
+    await fc.assert(fc.property(made, judge), { numRuns: Math.ceil(numRuns / 5) })
   })
 })
 

@@ -345,7 +345,7 @@ describe('an invalid expression is rejected, and the error names the field and c
 })
 
 describe('any text', () => {
-  test('is either parsed or rejected as an invalid argument', () => {
+  test('is either parsed or rejected as an invalid argument', async () => {
     const words = fc.constantFrom(
       ...[
         '*',
@@ -389,6 +389,6 @@ describe('any text', () => {
       const next = schedule.next(1.7e12)
       if (next !== undefined) expect(schedule.previous(next + 1)).toBe(next)
     }
-    fc.assert(fc.property(text, judge), { numRuns: 3_000 })
+    await fc.assert(fc.property(text, judge), { numRuns: 3_000 })
   })
 })

@@ -3,13 +3,7 @@
 import { YEAR_MAX, YEAR_MIN } from './civil-time.js'
 
 export type FieldName =
-  | 'second'
-  | 'minute'
-  | 'hour'
-  | 'day of month'
-  | 'month'
-  | 'day of week'
-  | 'year'
+  'second' | 'minute' | 'hour' | 'day of month' | 'month' | 'day of week' | 'year'
 
 /** What a field accepts. */
 export interface FieldSpec {

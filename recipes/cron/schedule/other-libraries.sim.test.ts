@@ -85,7 +85,7 @@ function canRun(text: string): boolean {
   }
 }
 
-function expectSameRuns(other: Runs, own: Runs, isComparable: (text: string) => boolean): void {
+async function expectSameRuns(other: Runs, own: Runs, isComparable: (text: string) => boolean) {
   const made = fc
     .boolean()
     .chain((seconds) => expressions({ seconds, kinds: PLAIN, secondKinds: PLAIN }))
@@ -102,16 +102,16 @@ function expectSameRuns(other: Runs, own: Runs, isComparable: (text: string) => 
     )
   }
   const at = fc.double({ min: 0, max: 0.9, noNaN: true })
-  fc.assert(fc.property(made, fc.constantFrom(...PERIODS), at, judge), { numRuns: 150 })
+  await fc.assert(fc.property(made, fc.constantFrom(...PERIODS), at, judge), { numRuns: 150 })
 }
 
 describe('random expressions run at the same instants', () => {
   test('in croner', () => {
-    expectSameRuns(croner, parseHere(), (text) => !isHalfWild(text))
+    return expectSameRuns(croner, parseHere(), (text) => !isHalfWild(text))
   })
 
   test('in cron-parser', () => {
-    expectSameRuns(cronParser, parseHere(), (text) => !isHalfWild(text))
+    return expectSameRuns(cronParser, parseHere(), (text) => !isHalfWild(text))
   })
 
   test('in node-cron, which requires both day fields to match', () => {
@@ -120,7 +120,7 @@ describe('random expressions run at the same instants', () => {
       const { dayOfMonth, month, dayOfWeek } = dayFields(text)
       return [dayOfMonth, month, dayOfWeek].filter((field) => field !== '*').length <= 1
     }
-    expectSameRuns(nodeCron, parseHere({ dayMatch: 'and' }), isPlain)
+    return expectSameRuns(nodeCron, parseHere({ dayMatch: 'and' }), isPlain)
   })
 })
 

@@ -47,7 +47,7 @@ describe('any schedule, at any time', () => {
     fc.integer({ min: -1e13, max: 1e14 }),
   )
 
-  test('finds the same instants forward and backward, and matches them', () => {
+  test('finds the same instants forward and backward, and matches them', async () => {
     const judge = (text: string, given: ScheduleOptions, atMs: number) => {
       const schedule = tryParse(text, given)
       fc.pre(schedule !== undefined)
@@ -68,10 +68,10 @@ describe('any schedule, at any time', () => {
         Math.min(atMs, LAST_MS),
       )
     }
-    fc.assert(fc.property(texts, options, times, judge), { numRuns: 500 })
+    await fc.assert(fc.property(texts, options, times, judge), { numRuns: 500 })
   })
 
-  test('has a normalized text with the same meaning', () => {
+  test('has a normalized text with the same meaning', async () => {
     const spaces = fc.constantFrom(' ', '  ', '\t', ' \n ')
     const judge = (text: string, space: string, given: ScheduleOptions, atMs: number) => {
       const schedule = tryParse(`${space}${text.replaceAll(' ', space)}${space}`, given)
@@ -80,7 +80,7 @@ describe('any schedule, at any time', () => {
       expect(again.text).toBe(schedule.text)
       expect(again.next(atMs)).toBe(schedule.next(atMs))
     }
-    fc.assert(fc.property(texts, spaces, options, times, judge), { numRuns: 200 })
+    await fc.assert(fc.property(texts, spaces, options, times, judge), { numRuns: 200 })
   })
 })
 

@@ -40,7 +40,7 @@ describe('a period', () => {
     return Date.parse(`${wall.replace(' ', 'T')}Z`) / 1_000 - instant
   }
 
-  test('has a constant offset from its first to its last second, and contains the offset before it', () => {
+  test('has a constant offset from its first to its last second, and contains the offset before it', async () => {
     const instant = fc.integer({ min: 0, max: Date.parse('2100-01-01') / 1_000 })
     const judge = (zone: string, at: number) => {
       const { from, to, offset, offsetBefore } = getTimeZone(zone).periodAt(at)
@@ -50,7 +50,7 @@ describe('a period', () => {
         if (Number.isFinite(inside)) expect(offsetAt(zone, inside)).toBe(offset)
       if (offsetBefore !== offset) expect(offsetAt(zone, from - 1)).toBe(offsetBefore)
     }
-    fc.assert(fc.property(fc.constantFrom(...zones), instant, judge), { numRuns: 300 })
+    await fc.assert(fc.property(fc.constantFrom(...zones), instant, judge), { numRuns: 300 })
   })
 
   test('starts at the last offset change if that was less than a day earlier', () => {

@@ -23,8 +23,7 @@ export type JobCall = 'add' | 'put' | 'remove' | 'pause' | 'resume' | 'trigger' 
  *   same, but it is never skipped.
  */
 export type JobEffect =
-  | ('none' | 'refuse' | 'store' | 'delete' | 'hold' | 'release')
-  | ('run' | 'overlap' | 'wait')
+  ('none' | 'refuse' | 'store' | 'delete' | 'hold' | 'release') | ('run' | 'overlap' | 'wait')
 
 /** The effect of each call in each state. */
 export const JOB_CALLS: Readonly<Record<JobCall, Readonly<Record<JobState, JobEffect>>>> = {

@@ -29,7 +29,7 @@ export function cancelRuns(
   let chosen: Set<string> | undefined
   const cancelled = new Set<string>()
   return retryUnknownOutcome(client, options, async (request) => {
-    for (let hasConflict = true; hasConflict; ) {
+    for (let hasConflict = true; hasConflict;) {
       const { index } = await readJob(client, keys, name, request, keys.openRunsOf(name))
       const all = index.lanesOf(name).flatMap(({ openRuns }) => [...openRuns.values()])
       chosen ??= new Set(all.filter(({ value }) => isChosen(value)).map(({ key }) => key))

@@ -17,12 +17,7 @@ export type NodeTags = Readonly<Record<string, string>>
  * - `allow`: both run; at most 100 runs are active.
  */
 export type OverlapOption =
-  | 'skip'
-  | 'buffer-one'
-  | 'buffer-all'
-  | 'cancel-other'
-  | 'terminate-other'
-  | 'allow'
+  'skip' | 'buffer-one' | 'buffer-all' | 'cancel-other' | 'terminate-other' | 'allow'
 
 /**
  * What happens to ticks that no node ran in time.

@@ -146,13 +146,7 @@ export interface StoredPause extends PauseRecord {
  * - `lost`: its node lost its lease. How far the run got is unknown.
  */
 export type RunOutcome =
-  | 'success'
-  | 'failure'
-  | 'timeout'
-  | 'cancelled'
-  | 'terminated'
-  | 'aborted'
-  | 'lost'
+  'success' | 'failure' | 'timeout' | 'cancelled' | 'terminated' | 'aborted' | 'lost'
 
 /** A finished run. */
 export interface RunRecord extends LaneId {

@@ -22,7 +22,7 @@ function indexed(job: Omit<CronJob, 'name'>): IndexedJob {
 function runTicks(job: IndexedJob, untilMs: number) {
   const started: { tickMs: number; atMs: number }[] = []
   let [lastMs, missed] = [job.value.sinceMs, 0]
-  for (let wallMs = lastMs; wallMs <= untilMs; ) {
+  for (let wallMs = lastMs; wallMs <= untilMs;) {
     const due = checkMissedTicks(job, lastMs, wallMs)
     if (typeof due === 'number') {
       if (due <= wallMs) throw new Error(`The decision would repeat forever at ${wallMs}.`)
@@ -65,9 +65,9 @@ describe('with jitter', () => {
   })
 })
 
-test('by default, the ticks of the last minute run, or else the latest of the last day', () => {
+test('by default, the ticks of the last minute run, or else the latest of the last day', async () => {
   const seconds = fc.oneof(fc.integer({ min: 1, max: 200 }), fc.integer({ min: 1, max: 300_000 }))
-  fc.assert(
+  await fc.assert(
     fc.property(seconds, seconds, (everySeconds, downSeconds) => {
       const job = indexed({ schedule: `@every ${everySeconds}s` })
       const wallMs = BEGIN_MS + 1_000 * downSeconds

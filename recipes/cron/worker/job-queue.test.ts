@@ -13,7 +13,7 @@ function takeAll(queue: JobQueue, wallMs: number): string[] {
   return names
 }
 
-test('jobs wake in the order of the times that were set last', () => {
+test('jobs wake in the order of the times that were set last', async () => {
   const time = fc.oneof(fc.nat(50), fc.constant(FOREVER))
   const changes = fc.array(fc.tuple(fc.nat(30).map(String), time), { maxLength: 200, size: 'max' })
   const property = fc.property(changes, fc.nat(50), (list, wallMs) => {
@@ -24,7 +24,7 @@ test('jobs wake in the order of the times that were set last', () => {
     expect(takeAll(queue, wallMs).map((name) => times.get(name))).toEqual(due)
     expect(queue.nextWakeMs).toBe(Math.min(...[...times.values()].filter((ms) => ms > wallMs)))
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('a due job does not wait for a pass over all jobs, which reaches each job once', () => {

@@ -155,8 +155,8 @@ const BOUND_BETWEEN_TICKS: [Omit<CronJob, 'name'>, Second[]] = [
 // A run is shorter than a minute, in which the default also runs every tick.
 test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
   'with %j, every due tick runs exactly once, and no other tick runs',
-  (policy) => {
-    fc.assert(
+  async (policy) => {
+    await fc.assert(
       fc.property(times, secondLists, (first, seconds: Second[]) => {
         const [implementation, model] = [new Implementation(policy), new Model()]
         // Ticks are at whole seconds, so the changes fall between them.

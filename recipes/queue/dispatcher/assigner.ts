@@ -135,7 +135,7 @@ export class Assigner {
       all.set(worker.id, worker)
       return true
     }
-    for (let left = workers; left.length > 0; ) left = left.filter(serve)
+    for (let left = workers; left.length > 0;) left = left.filter(serve)
     return allowed
   }
 

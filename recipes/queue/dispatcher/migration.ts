@@ -31,7 +31,7 @@ const PAGE_KEYS = 1_024
 export async function migrateItems(context: DispatcherContext): Promise<undefined> {
   const { client, keys, session } = context
   const options = { ...limitToSession(session), limit: PAGE_KEYS }
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const range = toRangeAfter(keys.all('live/item'), after)
     const { kvs, more } = await context.retry(() => client.kv.getAll(range, options))
     const items = kvs.flatMap((kv) => parseItem(keys, kv) ?? [])

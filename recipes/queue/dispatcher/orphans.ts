@@ -50,7 +50,7 @@ export async function returnOrphans(
     context.retry(() =>
       endCancelledItem({ client, keys, keep }, item, limitToSession(context.session)),
     )
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const reads = [
       op.get(toRangeAfter(keys.all('v2/held'), after), { limit: 1_000 }),
       op.get(keys.all('status/worker'), { keysOnly: true }),

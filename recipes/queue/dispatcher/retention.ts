@@ -116,7 +116,7 @@ export class Retention {
       (a, b) => b.modRevision - a.modRevision || compareStrings(b.key, a.key),
     )
     let count = 0
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const range = toRangeAfter(keys.all(this.#folder), after)
       const { kvs, more } = await this.#context.retry(() =>
         client.kv.getAll(range, { keysOnly: true, limit: 2_000 }),

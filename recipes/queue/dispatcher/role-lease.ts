@@ -71,7 +71,7 @@ export class RoleLease {
     const client = this.#client
     const lease = await granted
     if (!signal.aborted) this.#id = lease.id
-    for (let pause = sleep(client.clock, RENEW_MS, signal); ; ) {
+    for (let pause = sleep(client.clock, RENEW_MS, signal); ;) {
       await pause
       pause = sleep(client.clock, RENEW_MS, signal)
       await retryUntilAborted(client, signal, () => client.lease.keepAliveOnce(lease, { signal }))

@@ -37,8 +37,7 @@ export type ItemCall =
  * - `refuse`: the call fails.
  */
 export type ItemAction =
-  | ('add' | 'overwrite' | 'edit' | 'revive')
-  | ('abort' | 'delete' | 'await' | 'refuse')
+  ('add' | 'overwrite' | 'edit' | 'revive') | ('abort' | 'delete' | 'await' | 'refuse')
 
 /** A call that a row omits changes nothing, and returns false or reports a duplicate. */
 type Row = Readonly<Partial<Record<ItemCall, ItemAction>>>

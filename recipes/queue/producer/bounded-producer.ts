@@ -137,7 +137,7 @@ export class BoundedProducer {
     const client = this.#client
     if (busyProducers.get(client, this.#id)) return
     busyProducers.set(client, this.#id, this)
-    for (let failures = 0; this.#calls.first !== undefined; ) {
+    for (let failures = 0; this.#calls.first !== undefined;) {
       failures = (await this.#step()) ? 0 : failures + 1
       if (failures > 1) await sleep(client.clock, applyJitter(RETRY_MS, 'full', client.random))
     }

@@ -35,7 +35,7 @@ export async function changeAll(
 ): Promise<number> {
   let count = 0
   let startRevision: number | undefined
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const options = { limit: PAGE_KEYS, keysOnly, signal: waiting.signal }
     const { kvs, more, revision } = await retryRequest(waiting, () =>
       client.kv.getAll(toRangeAfter(range, after), options),

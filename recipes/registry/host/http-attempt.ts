@@ -47,7 +47,7 @@ export interface AttemptOptions {
   onFailure(failure: AttemptFailure): void
 }
 
-/** The methods of a handler for each event. Node's `fetch` has the first ones up to Node 24. */
+/** The methods of a handler for each event. The calls of undici 7 use the first ones. */
 const HANDLER_METHODS = Object.entries({
   start: ['onConnect', 'onRequestStart'],
   headers: ['onHeaders', 'onResponseStart'],

@@ -78,7 +78,7 @@ async function* followValues(
   key: Uint8Array,
   afterRevision: number,
 ): AsyncIterable<LeaderResponse> {
-  for (let revision = afterRevision; ; ) {
+  for (let revision = afterRevision; ;) {
     const response = await store.watch({ key, startRevision: revision + 1 })
     if (response === undefined) return
     for (const { type, kv } of response.events) {

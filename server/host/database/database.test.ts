@@ -134,7 +134,7 @@ describe.each(implementations)('database: %s', (_, make) => {
       range,
     })
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 8 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 8 }), async (steps) => {
         const database = await databases.open(newPath(), TABLES)
         const twin = new Map(TABLES.map((table) => [table, new Map<string, string>()]))
         const expected = (table: string, { from = '', to, reverse, limit }: KeyRange) => {

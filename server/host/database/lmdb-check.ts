@@ -62,7 +62,7 @@ export function checkDatabase(path: string): Promise<CheckedDatabase> {
     if (dataBytes > size + UNWRITTEN_BYTES_MAX)
       throw new DatabaseDamaged(path, `it has only ${size} of ${dataBytes} bytes`)
     const steps = checkTrees(path, new PageReader(path, file.fd, size, meta), meta)
-    for (let bytes = 0; ; ) {
+    for (let bytes = 0; ;) {
       const step = steps.next()
       if (step.done) return { dataBytes, checksums: step.value }
       bytes += step.value

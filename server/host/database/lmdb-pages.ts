@@ -178,7 +178,7 @@ export class PageReader {
         `it has only ${this.#fileBytes} of ${(lastPage + 1) * pageBytes} bytes, and missing pages are in use`,
       )
     this.#loadExtent(Math.floor(position / EXTENT_BYTES))
-    for (let at = 0; at < buffer.length; ) {
+    for (let at = 0; at < buffer.length;) {
       const count = readBytes(this.#path, this.#descriptor, buffer.subarray(at), position + at)
       if (count === 0) throw this.#invalid(number)
       at += count

@@ -21,7 +21,7 @@ const range = fc.record(
 )
 
 describe('ordered map', () => {
-  test('matches a sorted Map after random insertions and deletions', () => {
+  test('matches a sorted Map after random insertions and deletions', async () => {
     const run = fc.record({
       start: fc.nat(2000),
       step: fc.integer({ min: -9, max: 9 }),
@@ -32,7 +32,7 @@ describe('ordered map', () => {
       fc.record({ kind: fc.constant('delete' as const), run }),
       fc.record({ kind: fc.constant('view' as const), range }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const map = new OrderedMap<number>()
         const twin = new Map<string, number>()

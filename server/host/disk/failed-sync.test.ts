@@ -5,7 +5,6 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, jest, test } from '@jest/globals'
-import { promiseWithResolvers } from '../../../client/promise-with-resolvers.js'
 
 const fdatasync = jest.fn<(fd: number, done: (error: Error | null) => void) => void>(fs.fdatasync)
 jest.unstable_mockModule('node:fs', () => ({ ...fs, fdatasync }))
@@ -23,7 +22,7 @@ test.each([
   ['after its data is written', 'after'],
 ])('a durable write fails if an overlapping sync reports an error %s', async (_name, when) => {
   const file = await new NodeDisk().open(join(directory, when), 'create')
-  const started = promiseWithResolvers<(error: Error) => void>()
+  const started = Promise.withResolvers<(error: Error) => void>()
   fdatasync.mockImplementationOnce((_fd, done) => started.resolve(done))
   const overlapping = file.sync().catch(() => {})
   const endOverlapping = await started.promise

@@ -40,18 +40,16 @@ export function readHeapDataBytes(): number {
  * and the standard streams stay the same. Call it before anything is written or opened.
  *
  * Returns without effect if a flag sets the heap's size, or if the process cannot be replaced: on
- * Windows, before Node.js 22.15, or if it uses inherited descriptors, which would be closed.
+ * Windows, or if it uses inherited descriptors, which would be closed.
  */
 export function resizeHeap(): void {
-  const { execve } = process as { execve?: (file: string, args: string[], env: object) => never }
-  const { execPath, execArgv, argv, env, versions } = process
+  const { execve, execPath, execArgv, argv, env, versions } = process
   if (!execve || process.platform === 'win32' || versions['deno'] || versions['bun']) return
   if (readHeapFlags().size > 0 || process.channel !== undefined) return
   const settings = [...argv, ...Object.values(env)].join(' ')
   if (/\/(dev|proc\/self)\/fd\//.test(settings)) return
   const flag = `--max-old-space-size=${Math.floor(chooseHeapBytes() / MiB)}`
   try {
-    // Before Node.js 22.21 and 24.10, the default is an empty environment.
     execve(execPath, [process.argv0, flag, ...execArgv, ...argv.slice(1)], env)
   } catch {
     // Node's permission model forbids it. The member runs with V8's default heap.
@@ -84,5 +82,5 @@ function chooseHeapBytes(): number {
 
 /** The memory of the machine, or the limit of the control group if that is lower. */
 function readMemoryBytes(): number {
-  return Math.min(totalmem(), process.constrainedMemory?.() || Number.POSITIVE_INFINITY)
+  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY)
 }

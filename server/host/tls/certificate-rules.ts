@@ -115,5 +115,5 @@ function findRevoked(
 ): string | undefined {
   const id = ids.get(certificate) ?? toCertificateId(certificate.leaf)
   ids.set(certificate, id)
-  return list.revokes(id) ? id.serial : findRevokedIssuer(certificate, socket, list.serials)
+  return list.revokes(id) ? id.serial : findRevokedIssuer(socket, list.serials)
 }

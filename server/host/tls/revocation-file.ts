@@ -44,7 +44,7 @@ function readSequence(sequence: Element | undefined): Element[] {
   if (sequence?.tag !== SEQUENCE) throw new Error('a sequence is missing')
   const { content } = sequence
   const elements: Element[] = []
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     // A length of 128 or more is preceded by its number of bytes.
     const first = content.readUInt8(at + 1)
     const start = at + 2 + Math.max(0, first - 0x80)

@@ -67,7 +67,7 @@ export class Callers {
         return call(method, { ...message, serializable: true, success: reads })
       },
       async *watch(keys, firstRevision) {
-        for (let startRevision = firstRevision; ; ) {
+        for (let startRevision = firstRevision; ;) {
           const response = await store.watch({ ...keys, startRevision })
           if (response === undefined) throw etcdErrors.compacted.error()
           for (const [i, { kv }] of response.events.entries()) {

@@ -113,14 +113,10 @@ test('rejects a token that is truncated or changed at any position', async () =>
     expect(await identify(token.slice(0, end))).toBe(INVALID)
   // The last character has unused bits.
   const position = fc.nat(token.length - 2)
-  const property = fc.asyncProperty(
-    position,
-    fc.integer({ min: 0, max: 255 }),
-    async (at, code) => {
-      const changed = token.slice(0, at) + String.fromCharCode(code) + token.slice(at + 1)
-      expect(await identify(changed)).toBe(changed === token ? 'ann' : INVALID)
-    },
-  )
+  const property = fc.property(position, fc.integer({ min: 0, max: 255 }), async (at, code) => {
+    const changed = token.slice(0, at) + String.fromCharCode(code) + token.slice(at + 1)
+    expect(await identify(changed)).toBe(changed === token ? 'ann' : INVALID)
+  })
   await fc.assert(property, { numRuns: 500 })
 })
 

@@ -105,7 +105,7 @@ test('random options without a key fail with a configuration error', async () =>
     '__proto__',
     'ü',
   )
-  const property = fc.asyncProperty(fc.array(part), (parts) =>
+  const property = fc.property(fc.array(part), (parts) =>
     expect(load(`jwt${parts.join('')}`)).rejects.toMatchObject({ code: 'CONFIG_INVALID' }),
   )
   await fc.assert(property, { numRuns: 500 })

@@ -103,7 +103,7 @@ export class Holder<Key = unknown> {
     let at = sizes.length - 1
     if (this.#parent === undefined) this.#largeBytes = LARGEST_SHARE * sizes[at]!
     else {
-      for (let sum = sizes[at]!; at > 0 && sum < this.bytes / 2; ) sum += sizes[--at]!
+      for (let sum = sizes[at]!; at > 0 && sum < this.bytes / 2;) sum += sizes[--at]!
       this.#largeBytes = sizes[at]! / 2
     }
     this.#large = parts.filter(({ bytes }) => bytes >= this.#largeBytes)

@@ -85,7 +85,7 @@ async function fill(
 test('ranges', async () => {
   let compared = 0
   await fc.assert(
-    fc.asyncProperty(writes, many(ranges), async (commands, requests) => {
+    fc.property(writes, many(ranges), async (commands, requests) => {
       const { store } = (await fill(commands)).machine
       for (const request of requests) {
         const small = executeSmallRange(store, request)
@@ -110,7 +110,7 @@ test('ranges', async () => {
 test('compares', async () => {
   let compared = 0
   await fc.assert(
-    fc.asyncProperty(writes, many(compares), async (commands, requests) => {
+    fc.property(writes, many(compares), async (commands, requests) => {
       const { store } = (await fill(commands)).machine
       for (const request of requests) {
         const small = smallCompareHolds(store, request)
@@ -126,7 +126,7 @@ test('compares', async () => {
 
 test('deletions of one key', async () => {
   await fc.assert(
-    fc.asyncProperty(writes, fc.array(name), async (commands, keys) => {
+    fc.property(writes, fc.array(name), async (commands, keys) => {
       const [small, general] = [await fill(commands), await fill(commands)]
       const deleteAll = (bed: MachineBed, end: (at: string) => string) =>
         bed.ok({
@@ -153,7 +153,7 @@ test.each([1, 3, 1000])('transactions, with %i keys in a step', async (sliceReco
   )
   const txns = fc.array(fc.tuple(fc.array(compares, { maxLength: 2 }), operations, operations))
   await fc.assert(
-    fc.asyncProperty(writes, txns, async (commands, requests) => {
+    fc.property(writes, txns, async (commands, requests) => {
       const [small, general] = [await fill(commands, { sliceRecords }), await fill(commands)]
       for (const parts of requests) {
         const { succeeded, responses } = small.ok<TxnResponse>({ txn: txn(...parts) })
@@ -169,7 +169,7 @@ test.each([1, 3, 1000])('transactions, with %i keys in a step', async (sliceReco
 
 test('answers to transactions', async () => {
   await fc.assert(
-    fc.asyncProperty(writes, many(ranges), async (commands, requests) => {
+    fc.property(writes, many(ranges), async (commands, requests) => {
       const bed = await fill(commands)
       const responses = requests.map((requestRange) =>
         bed.ok<Init<TxnResponse>>({ txn: { success: [{ requestRange }] } }),

@@ -5,12 +5,12 @@ import fc from '../../../test/support/fast-check.js'
 import { createHeapNode, DeadlineHeap, type HeapNode } from './deadline-heap.js'
 
 describe('deadline heap', () => {
-  test('always returns the earliest deadline first', () => {
+  test('always returns the earliest deadline first', async () => {
     const step = fc.record({
       node: fc.nat({ max: 19 }),
       dueMs: fc.option(fc.nat({ max: 50 }), { nil: undefined }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const nodes = Array.from({ length: 20 }, (_, i) => createHeapNode(i))
         const heap = new DeadlineHeap<number>()

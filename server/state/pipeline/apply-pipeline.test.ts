@@ -164,7 +164,7 @@ describe('call', () => {
     const calls = fc.array(fc.oneof(fc.uint8Array(), damaged), { minLength: 1, maxLength: 20 })
     const client = await session()
     const replica = await session()
-    fc.assert(
+    await fc.assert(
       fc.property(calls, (calls) => {
         const before = client.view!.applied
         const options = { acknowledged: before }
@@ -288,7 +288,7 @@ describe('steps', () => {
     const pipeline = { session, grantedIndex, first: applied + 1, calls }
     const steps = bed.machine.applySteps(bed.entry(encodeBytes(Command, { pipeline })))
     let most = 0
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const before = client.view!.applied
       isDone = steps.next().done!
       most = Math.max(most, client.view!.applied - before)

@@ -10,12 +10,12 @@ import { SESSION_ANSWERS_BYTES_MAX } from '../../config/limits.js'
 import { encodeAnswer, encodePutAnswer } from './pipeline-answer.js'
 
 describe('answer to a put', () => {
-  test('equals the output of the codec for any revision', () => {
+  test('equals the output of the codec for any revision', async () => {
     const revision = fc.oneof(
       fc.integer({ min: 1 }),
       fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(revision, (revision) => {
         const expected = encodeBytes(PipelineAnswer, { revision, put: {} })
         expect(Buffer.compare(encodePutAnswer({ header: { revision } }), expected)).toBe(0)

@@ -180,26 +180,22 @@ function viewOf(session: { grantedIndex: number; answers: Uint8Array[]; acknowle
 test('each call is applied at most once, in order, and keeps its first answer', async () => {
   let applied = 0
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { maxLength: 60, size: 'max' }),
-      fc.nat(),
-      async (steps, seed) => {
-        const sim = new Simulation(await MachineBed.founded(3), seed)
-        await sim.bed.backend.commit()
-        for (const clientIndex of IDS.keys()) sim.grant(clientIndex)
-        for (const step of steps) {
-          await sim.runStep(step)
-          sim.check()
-        }
-        applied += sim.applied
-        const fingerprint = await sim.bed.machine.fingerprint()
-        await sim.bed.restart()
-        expect(await sim.bed.machine.fingerprint()).toBe(fingerprint)
-        const replay = await MachineBed.founded(3)
-        replay.feed(sim.bed.entries)
-        expect(await replay.machine.fingerprint()).toBe(fingerprint)
-      },
-    ),
+    fc.property(fc.array(step, { maxLength: 60, size: 'max' }), fc.nat(), async (steps, seed) => {
+      const sim = new Simulation(await MachineBed.founded(3), seed)
+      await sim.bed.backend.commit()
+      for (const clientIndex of IDS.keys()) sim.grant(clientIndex)
+      for (const step of steps) {
+        await sim.runStep(step)
+        sim.check()
+      }
+      applied += sim.applied
+      const fingerprint = await sim.bed.machine.fingerprint()
+      await sim.bed.restart()
+      expect(await sim.bed.machine.fingerprint()).toBe(fingerprint)
+      const replay = await MachineBed.founded(3)
+      replay.feed(sim.bed.entries)
+      expect(await replay.machine.fingerprint()).toBe(fingerprint)
+    }),
     { numRuns: 40 },
   )
   expect(applied).toBeGreaterThan(500)

@@ -61,8 +61,6 @@ export async function benchPeers(argv: readonly string[]): Promise<void> {
   }
   const rows = ROWS.filter(({ group }) => groups.includes(group))
   process.stderr.write(`${cpus().length} cores, Node ${process.version}\n`)
-  if (Number.parseInt(process.versions.node, 10) !== 24)
-    process.stderr.write('The figures in docs/reference/benchmarks.md are from Node 24.\n')
   if (groups.includes('fleet')) process.stdout.write(await measureFleets(roundCount, timing))
   const rounds: Rates[] = []
   while (rounds.length < roundCount) rounds.push(await measureRound(rows, timing))

@@ -139,7 +139,7 @@ async function measure(client: Client, work: () => Promise<unknown>) {
 
 /** Resolves when the event loop has been idle for most of 200 ms. */
 async function waitUntilIdle(): Promise<void> {
-  for (let isIdle = false; !isIdle; ) {
+  for (let isIdle = false; !isIdle;) {
     const before = performance.eventLoopUtilization()
     await sleep(200)
     isIdle = performance.eventLoopUtilization(before).utilization < 0.3

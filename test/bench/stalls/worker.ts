@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { silentLog } from '../../../client/host/log.js'
-import { promiseWithResolvers } from '../../../client/internal.js'
 import { Coordinator } from '../../../recipes/index.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { serveParent } from '../worker-process.js'
@@ -11,7 +10,7 @@ import type { Kind, WorkerSetup } from './matrix.js'
 const RETRY_MS = 500
 const WAIT_MS = 300_000
 
-const finished = promiseWithResolvers<void>()
+const finished = Promise.withResolvers<void>()
 /** For each kind, the times at which its callback has started, in milliseconds since 1970. */
 const starts: Partial<Record<Kind, number[]>> = {}
 const closers: (() => unknown)[] = []

@@ -28,7 +28,7 @@ export function curlStream(url: string, ...args: string[]) {
   const child = spawn(curlPath!, [...CURL_OPTIONS, '-N', url, ...args])
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
   return {
-    next: async (): Promise<string> => (await lines.next()).value,
+    next: async (): Promise<string> => (await lines.next()).value!,
     close: () => child.kill(),
   }
 }
@@ -43,5 +43,5 @@ export async function openWebSocket(
   const messages = on(socket, 'message')
   const closed = new Promise<number>((resolve) => socket.once('close', resolve))
   await once(socket, 'open')
-  return { socket, closed, next: async () => String((await messages.next()).value[0]) }
+  return { socket, closed, next: async () => String((await messages.next()).value![0]) }
 }

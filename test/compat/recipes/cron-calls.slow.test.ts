@@ -3,7 +3,6 @@
 import { describe, expect, test } from '@jest/globals'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import { silentLog } from '../../../client/host/log.js'
-import { promiseWithResolvers } from '../../../client/internal.js'
 import {
   JOB_CALLS,
   type JobCall,
@@ -57,7 +56,7 @@ onBothServers((server) => {
     clock.stepWall(TICK_MS - HOUR_MS - clock.wall())
     const client = server.client({ clock, log: silentLog })
     const cron = new Cron(client, `g${groups++}`, { ttlSeconds: 600 })
-    const handler = promiseWithResolvers<void>()
+    const handler = Promise.withResolvers<void>()
     const started: unknown[] = []
     const signals: AbortSignal[] = []
     cron
@@ -71,7 +70,7 @@ onBothServers((server) => {
     const read = async () => (await cron.jobs()).find(({ job }) => job.name === 'j')
     /** Runs another job, so that the node has seen all earlier writes. */
     const probe = async () => {
-      const finished = promiseWithResolvers<void>()
+      const finished = Promise.withResolvers<void>()
       cron.on('finished', ({ job }) => job === 'probe' && finished.resolve())
       await cron.start()
       await cron.trigger('probe', { overlap: 'allow' })

@@ -5,12 +5,7 @@
  * has lost its lease, or another process has registered the id. `unhealthy`: `checkOwn` fails.
  */
 export type RegistrationState =
-  | 'registered'
-  | 'lost'
-  | 'unhealthy'
-  | 'paused'
-  | 'draining'
-  | 'closed'
+  'registered' | 'lost' | 'unhealthy' | 'paused' | 'draining' | 'closed'
 
 /** The methods of a `Registration` that change it or wait for it. */
 export type RegistrationCall = 'update' | 'pause' | 'resume' | 'ready' | 'drain' | 'close'

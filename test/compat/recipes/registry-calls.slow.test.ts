@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { silentLog } from '../../../client/host/log.js'
-import { promiseWithResolvers } from '../../../client/internal.js'
 import { checkOwn, type Registration, Registry } from '../../../recipes/index.js'
 import { sampleCases } from '../../support/depth.js'
 import { onBothServers } from './on-servers.js'
@@ -37,12 +36,12 @@ function getExpected(state: RegistrationState, call: RegistrationCall, effect: R
 
 /** Starts health checks. Each call of the result completes one of them. */
 function controlHealth(registration: Registration) {
-  let asked = promiseWithResolvers<(healthy: boolean) => void>()
+  let asked = Promise.withResolvers<(healthy: boolean) => void>()
   const check = () => new Promise<boolean>((answer) => asked.resolve(answer))
   const checks = checkOwn(registration, check, { everyMs: 1, failures: 1, timeoutMs: 600_000 })
   const report = async (healthy: boolean) => {
     const answer = await asked.promise
-    asked = promiseWithResolvers()
+    asked = Promise.withResolvers()
     answer(healthy)
     await asked.promise
     if (registration.registered) await registration.ready()
@@ -56,7 +55,7 @@ onBothServers((server) => {
   async function prepare(state: RegistrationState, client = server.client({ log: silentLog })) {
     const registry = new Registry(client, `s${prefixes++}`, { ttlSeconds: 600 })
     const registration = await registry.register(INSTANCE)
-    const [waiting, requests] = [promiseWithResolvers<void>(), promiseWithResolvers<void>()]
+    const [waiting, requests] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const idle = () => {
       waiting.resolve()
       return requests.promise

@@ -51,7 +51,7 @@ test('one of many creations succeeds, sets form a chain, and no lease is left ov
 test('a counter loses no increment', async () => {
   await call(url, 'PUT /n?value=0')
   await inParallel(6, async (at) => {
-    for (let done = 0; done < 5; ) {
+    for (let done = 0; done < 5;) {
       const { node } = await call(at, 'GET /n?quorum=true')
       const { errorCode } = await call(
         at,

@@ -1,7 +1,7 @@
 /** Reads the doc comments of properties through the compiler, which resolves inherited ones. */
 
 import { resolve } from 'node:path'
-import { API, type Project, SymbolFlags, type Type } from 'typescript/unstable/sync'
+import { API, type Project, SymbolFlags, type Type } from 'typescript/sync'
 
 const PROJECT = resolve('scripts/tsconfig.package.json')
 
@@ -20,7 +20,7 @@ export class DocComments {
   /** Returns the properties of an exported type or constant, inherited ones last, if the file has it. */
   read(file: string, name: string): Property[] | undefined {
     this.#api ??= new API({ cwd: resolve('.') })
-    this.#project ??= this.#api.updateSnapshot({ openProjects: [PROJECT] }).getProjects()[0]!
+    this.#project ??= this.#api.createSnapshot({ openProjects: [PROJECT] }).getProjects()[0]!
     const { checker, program } = this.#project
     const module = checker.getSymbolAtLocation(program.getSourceFile(resolve(file))!)!
     const exported = checker.getExportsOfModule(module).find((one) => one.name === name)

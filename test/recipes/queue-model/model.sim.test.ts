@@ -10,10 +10,9 @@ import { runPlan } from './run-plan.js'
 const FAILED_SEEDS = [1149]
 
 test.each([...FAILED_SEEDS, ...listSeeds(10, 40)])('the plan of seed %d', (seed) =>
-  fc.assert(fc.asyncProperty(plans, runPlan), {
+  fc.assert(fc.property(plans, runPlan), {
     seed,
     numRuns: 1,
-    unbiased: true,
-    includeErrorInReport: true,
+    plugins: [fc.unbiased()],
   }),
 )

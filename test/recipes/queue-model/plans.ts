@@ -1,6 +1,6 @@
 /** Draws what the model test does: steps of up to three actions that overlap. */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 export const IDS = ['a', 'b', 'c', 'd'] as const
 export const WORKERS_MAX = 2

@@ -1,7 +1,6 @@
 /** The last release and this version run their jobs together. */
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { promiseWithResolvers } from '../../../client/internal.js'
 import { type Coordinator, Cron, type RunContext } from '../../../recipes/index.js'
 import { cleanups } from '../../support/cleanups.js'
 import { sampleCases } from '../../support/depth.js'
@@ -130,7 +129,7 @@ describeReleased('the jobs of a service', () => {
       )
       cleanups.push(() => node.close())
       await cron.put({ name: 'report', backoffMaxMs: 1 })
-      const requested = promiseWithResolvers<void>()
+      const requested = Promise.withResolvers<void>()
       node.handle('report', () => requested.promise.then(() => Promise.reject('no ink')))
       await node.start()
       for (const data of [1, 2]) await cron.trigger('report', { data })

@@ -24,9 +24,7 @@ export interface RunCost {
 
 /** Message from a worker: that it is ready, the outcome of a run, or its coverage. */
 export type WorkerResponse =
-  | { readonly ready: true }
-  | JobOutcome
-  | { readonly coverage: readonly ScriptCoverage[] }
+  { readonly ready: true } | JobOutcome | { readonly coverage: readonly ScriptCoverage[] }
 
 /** Outcome of a run. */
 export interface JobOutcome {

@@ -20,8 +20,7 @@ export type Workload = WorkloadName | undefined
 
 /** A seed, or a file with a plan. */
 export type Subject =
-  | { readonly seed: number; readonly workload?: Workload }
-  | { readonly file: string }
+  { readonly seed: number; readonly workload?: Workload } | { readonly file: string }
 
 /** Limits for the commands that execute many runs. */
 export interface ExecutionLimits {

@@ -28,7 +28,7 @@ export interface ShrinkOptions {
 export async function shrink(options: ShrinkOptions): Promise<Plan> {
   const tried = new Set<string>()
   let plan = options.plan
-  for (let before: Plan | undefined; before !== plan && options.shouldContinue(); ) {
+  for (let before: Plan | undefined; before !== plan && options.shouldContinue();) {
     before = plan
     for (const reduction of options.reductions) plan = await reduce(plan, reduction, tried, options)
   }
@@ -43,7 +43,7 @@ async function reduce(
   options: ShrinkOptions,
 ): Promise<Plan> {
   let smallest = plan
-  for (let next: Plan | undefined = plan; next !== undefined; ) {
+  for (let next: Plan | undefined = plan; next !== undefined;) {
     next = await firstFailing(reduction.smaller(smallest), tried, options)
     if (next === undefined) break
     smallest = next

@@ -52,7 +52,7 @@ function runSlowly({ onStep }: SimulationOptions): void {
   const ms = 1.6 * STEP_CPU_MS_MAX
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
   const start = process.cpuUsage()
-  for (let used = { user: 0, system: 0 }; used.user + used.system < ms * 1000; ) {
+  for (let used = { user: 0, system: 0 }; used.user + used.system < ms * 1000;) {
     onStep?.()
     used = process.cpuUsage(start)
   }

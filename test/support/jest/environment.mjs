@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runInContext } from 'node:vm'
 import { TestEnvironment } from 'jest-environment-node'
-import { disableStorages, listStorages } from './async-storages.mjs'
 import './code-cache.mjs'
 import { startCpuTime } from './cpu-time.mjs'
 
@@ -21,7 +20,6 @@ export default class LeakCheckingEnvironment extends TestEnvironment {
   #handlesBefore = []
   #hasFailed = false
   #hasFinished = false
-  #storagesBefore = []
   #recordCpuTime
 
   constructor(config, context) {
@@ -35,9 +33,7 @@ export default class LeakCheckingEnvironment extends TestEnvironment {
     this.#handlesBefore = process.getActiveResourcesInfo()
   }
 
-  handleTestEvent({ name, test }) {
-    if (name === 'test_start') this.#storagesBefore = listStorages()
-    if (name === 'test_done' && !test.concurrent) disableStorages(this.#storagesBefore)
+  handleTestEvent({ name }) {
     if (['error', 'hook_failure', 'test_fn_failure'].includes(name)) this.#hasFailed = true
     if (name === 'run_finish') this.#hasFinished = true
   }
@@ -47,7 +43,6 @@ export default class LeakCheckingEnvironment extends TestEnvironment {
     const isPassing = this.#hasFinished && !this.#hasFailed
     const leaked = isPassing ? await findLeakedHandles(this.#handlesBefore) : []
     await super.teardown()
-    disableStorages()
     this.#recordCpuTime()
     if (leaked.length > 0)
       throw new Error(`The tests left these open: ${leaked.join(', ')}. Close what they start.`)

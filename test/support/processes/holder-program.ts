@@ -28,7 +28,7 @@ if (holds === 'everything') await holdEverything()
 process.on('message', async (message) => {
   if (message === 'close') {
     await session.close()
-    return process.disconnect()
+    return process.disconnect!()
   }
   process.send!(session.alive ? session.releaseOn : session.signal.reason.reason)
 })

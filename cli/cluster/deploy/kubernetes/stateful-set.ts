@@ -93,7 +93,7 @@ export class StatefulSet {
 
   /** Returns the revision of the pods that the StatefulSet creates from now on. */
   async readRevision(signal?: AbortSignal): Promise<string | undefined> {
-    for (const untilMs = performance.now() + WAIT_MS_MAX; performance.now() < untilMs; ) {
+    for (const untilMs = performance.now() + WAIT_MS_MAX; performance.now() < untilMs;) {
       const { metadata, status } = (await this.#kubectl.get('statefulset')) ?? {}
       if (status?.observedGeneration === metadata?.generation) return status?.updateRevision
       await pause(POLL_MS, signal)

@@ -37,7 +37,7 @@ const openWindows = (bytes: number) =>
 test('a client with the default windows can read a response of any size', async () => {
   client.socket.setNoDelay()
   let uncreditedBytes = 0
-  for (let left = PIECES * PIECE.length + 5; left > 0; ) {
+  for (let left = PIECES * PIECE.length + 5; left > 0;) {
     await client.receive(({ type }) => type === FrameType.DATA)
     for (const { type, payload } of client.frames.splice(0)) {
       expect(type).not.toBe(FrameType.GOAWAY)

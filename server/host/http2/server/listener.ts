@@ -8,13 +8,6 @@ import { type Log, silentLog } from '../../../../client/host/log.js'
 import type { Listener, ListeningServer, ListenOptions } from '../../network/listener.js'
 import { ConnectionSet } from './connection-set.js'
 
-/** Older versions of Node.js ignore `reusePort`. */
-const [NODE_MAJOR = 0, NODE_MINOR = 0] = process.versions.node.split('.').map(Number)
-const CAN_REUSE_PORTS =
-  NODE_MAJOR > 23 ||
-  (NODE_MAJOR === 23 && NODE_MINOR >= 1) ||
-  (NODE_MAJOR === 22 && NODE_MINOR >= 12)
-
 /** Options for {@link Http2Listener}. */
 export interface Http2ListenerOptions {
   /** Default: none. */
@@ -44,10 +37,6 @@ export class Http2Listener implements Listener {
     const address = toSocketAddress(target)
     if ('path' in address) await removeStaleSocket(address.path)
     const reusePort = options.reusePort === true && !('path' in address)
-    if (reusePort && !CAN_REUSE_PORTS)
-      this.#log.warn('cannot share the port: this needs Node.js 22.12 or newer', {
-        url: options.url,
-      })
     if (services instanceof Promise)
       services.then(
         (table) => connections.serve(table),

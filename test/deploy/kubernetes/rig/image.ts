@@ -17,13 +17,13 @@ export interface Image {
   readonly variables: Readonly<Record<string, string>>
 }
 
-/** Fills {@link IMAGE_FILES}. Node is that of the Dockerfile if `NODE22` names it. */
+/** Fills {@link IMAGE_FILES}. */
 export function prepareImageFiles(): Promise<void> {
   return runShell(`mkdir ${IMAGE_FILES} && cd ${IMAGE_FILES}
     mkdir -p usr opt/node opt/conclave/bin opt/conclave/dist opt/conclave/node_modules
     mkdir -m 1777 cache && touch opt/node/node
     mount -o bind,ro /usr usr
-    mount -o bind,ro '${process.env['NODE22'] ?? process.execPath}' opt/node/node
+    mount -o bind,ro '${process.execPath}' opt/node/node
     cd opt/conclave
     for name in dist node_modules; do mount -o bind,ro '${CHECKOUT}'/$name $name; done
     cp '${CHECKOUT}/package.json' '${CHECKOUT}/deploy/docker/health-check.mjs' .

@@ -86,7 +86,7 @@ export class Pod {
 
   async #runContainers(): Promise<void> {
     const { metadata, spec } = this.object
-    for (let backOffSeconds = 0; ; ) {
+    for (let backOffSeconds = 0; ;) {
       const image = await this.#waitForInputs()
       if (image === undefined) return
       const terminated = describeExit(await this.#runContainer(image))

@@ -71,7 +71,7 @@ export function acceptSpdy(
 
 function readFrames(socket: Socket, onFrame: (word: number, flags: number, body: Buffer) => void) {
   let input = Buffer.alloc(0)
-  socket.on('data', (more) => {
+  socket.on('data', (more: Buffer) => {
     input = Buffer.concat([input, more])
     while (input.length >= HEAD_BYTES) {
       const end = HEAD_BYTES + input.readUIntBE(5, 3)

@@ -12,7 +12,7 @@ import { Coordinator } from '../coordinator.js'
 import { getGlobalAgent } from './global-agent.js'
 
 const COUNT = 80
-const GLOBAL_AGENT = Symbol.for('undici.globalDispatcher.1')
+const GLOBAL_AGENT = Symbol.for('undici.globalDispatcher.2')
 
 let client: Client
 const apps: Coordinator[] = []
@@ -39,7 +39,7 @@ test('the global agent loses the pools of departed instances, and keeps connecti
   const slow = (await serve('slow')).removeAllListeners('request')
   const pending = call('slow')
   const [, reply] = await once(slow, 'request')
-  const agent = getGlobalAgent(1)
+  const agent = getGlobalAgent(2)
   const symbol = Object.getOwnPropertySymbols(agent).find((one) => one.description === 'clients')!
   // Earlier test files in this process may have left pools.
   const before: number = Reflect.get(agent, symbol).size
