@@ -72,7 +72,7 @@ export const clientPrograms: readonly ClientProgram[] = [
     canLogIn: true,
     tools: ['java', 'mvn'],
     async build(directory) {
-      const listClassPath = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath'
+      const listClassPath = 'dependency:build-classpath'
       const output = '-Dmdep.outputFile=classpath'
       await runCommand(['mvn', '-q', '-B', 'compile', listClassPath, output], directory)
       const packages = await readFile(join(directory, 'classpath'), 'utf8')

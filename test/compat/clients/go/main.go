@@ -173,15 +173,13 @@ func cancelWatches(ctx context.Context, client *clientv3.Client) error {
 	var group sync.WaitGroup
 	created := make(chan bool, watches)
 	for i := range watches {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			// Watches whose contexts have the same metadata would share a stream.
 			own, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, "watch", strconv.Itoa(i)))
 			defer cancel()
 			response := <-client.Watch(own, "go/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 			created <- response.Created
-		}()
+		})
 	}
 	group.Wait()
 	close(created)

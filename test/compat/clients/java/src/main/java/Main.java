@@ -96,7 +96,7 @@ public class Main {
               .Else(Op.get(bytes("java/b"), GetOption.DEFAULT))
               .commit()
               .get();
-      var value = response.getGetResponses().get(0).getKvs().get(0).getValue();
+      var value = response.getGetResponses().getFirst().getKvs().getFirst().getValue();
       System.out.println("transaction " + response.isSucceeded() + " " + value);
     }
   }
@@ -105,7 +105,7 @@ public class Main {
     BlockingQueue<WatchResponse> responses = new LinkedBlockingQueue<>();
     var options =
         WatchOption.builder().isPrefix(true).withPrevKV(true).withCreateNotify(true).build();
-    try (Watch.Watcher watcher =
+    try (Watch.Watcher _ =
         client.getWatchClient().watch(bytes("java/w"), options, responses::add)) {
       System.out.println("watch created " + responses.take().isCreatedNotify());
       client.getKVClient().put(bytes("java/w"), bytes("1")).get();
@@ -131,7 +131,7 @@ public class Main {
     var withLease = PutOption.builder().withLeaseId(lease).build();
     client.getKVClient().put(bytes("java/l"), bytes("1"), withLease).get();
     BlockingQueue<Long> ttls = new LinkedBlockingQueue<>();
-    try (CloseableClient stream =
+    try (CloseableClient _ =
         client
             .getLeaseClient()
             .keepAlive(lease, Observers.observer(response -> ttls.add(response.getTTL())))) {
@@ -153,10 +153,10 @@ public class Main {
       watchers.add(
           client
               .getWatchClient()
-              .watch(bytes("java/"), options, (WatchResponse response) -> created.countDown()));
+              .watch(bytes("java/"), options, (WatchResponse _) -> created.countDown()));
     created.await();
     watchers.forEach(Watch.Watcher::close);
-    var value = client.getKVClient().get(bytes("java/a")).get().getKvs().get(0).getValue();
+    var value = client.getKVClient().get(bytes("java/a")).get().getKvs().getFirst().getValue();
     System.out.println("canceled watches " + watchers.size() + " " + value);
   }
 
