@@ -45,6 +45,8 @@ async function draw(source, darkMode) {
     startOnLoad: false,
     suppressErrorRendering: true,
     theme: 'base',
+    // The default look adds shadows, and borders that fade to a color outside of the palette.
+    look: 'classic',
     fontFamily,
     themeVariables: {
       darkMode,
@@ -62,6 +64,8 @@ async function draw(source, darkMode) {
       noteTextColor: text,
     },
     flowchart: {
+      minNodeWidth: 0,
+      wrappingWidth: 200,
       nodeSpacing: 24,
       rankSpacing: 36,
       padding: 10,
