@@ -66,6 +66,11 @@ jobs:
           java-version: 25
       - uses: dtolnay/rust-toolchain@stable
       - uses: mamba-org/setup-micromamba@v2
-      - run: apt-get update && apt-get install -y maven python3-venv
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - run: git config --global --add safe.directory '*'
       - run: .ci/run ${DEPTH:+"$DEPTH"}

@@ -1,6 +1,7 @@
 /** Tests the progress line. */
 
 import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { expect, test } from '@jest/globals'
 import { VirtualClock } from '../../../test/support/clock/virtual-clock.js'
 import { withProgress } from './progress.js'
@@ -17,7 +18,7 @@ async function draw(screen: object, env = {}): Promise<string[]> {
   })
   await expect(work).rejects.toThrow('failed')
   expect(clock.timerCount).toBe(0)
-  return String(stderr.read() ?? '').split('\r\x1b[K')
+  return (await text(stderr.end())).split('\r\x1b[K')
 }
 
 test('redraws one line, and erases it after a failure', async () => {

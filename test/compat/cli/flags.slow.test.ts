@@ -49,7 +49,10 @@ afterAll(() => workspace.close())
 test('-w protobuf prints the message and nothing else', async () => {
   const stdout = new PassThrough()
   await runCommand(toArgs('get a -w protobuf'), { stdin: stdout, stdout, stderr: stdout, env: {} })
-  expect(RangeResponse.decode(stdout.read())).toMatchObject({ count: 1, kvs: [{ modRevision: 8 }] })
+  expect(RangeResponse.decode(stdout.read(stdout.readableLength))).toMatchObject({
+    count: 1,
+    kvs: [{ modRevision: 8 }],
+  })
   expect((await ours('endpoint status -w protobuf')).code).toBe(4)
 })
 
@@ -64,7 +67,7 @@ test('ETCDCTL_CLUSTER selects the client URLs of the members', async () => {
   const stdout = new PassThrough()
   const env = { ETCDCTL_CLUSTER: 'true' }
   await runCommand(toArgs('endpoint health'), { stdin: stdout, stdout, stderr: stdout, env })
-  expect(String(stdout.read())).toContain(`${member.endpoint} is healthy`)
+  expect(String(stdout.read(stdout.readableLength))).toContain(`${member.endpoint} is healthy`)
 })
 
 test('flags may stand before their command', async () => {
@@ -187,7 +190,7 @@ describeWithCurrentEtcd('compared with the tools of etcd 3.7', () => {
         env: {},
       })
       const theirs = await run({ program: currentEtcd.etcdctl, first: [] }, args, { stdin: input })
-      expect([format, code, String(stdout.read() ?? '')]).toEqual([
+      expect([format, code, String(stdout.read(stdout.readableLength) ?? '')]).toEqual([
         format,
         theirs.code,
         theirs.stdout,

@@ -37,7 +37,11 @@ async function runOurs(url: string, line: string): Promise<CommandResult> {
     stderr,
     env: {},
   })
-  return { stdout: `${stdout.read() ?? ''}`, stderr: `${stderr.read() ?? ''}`, code }
+  return {
+    stdout: `${stdout.read(stdout.readableLength) ?? ''}`,
+    stderr: `${stderr.read(stderr.readableLength) ?? ''}`,
+    code,
+  }
 }
 
 describeWithTools({ etcd, etcdctl }, 'compared with etcd', () => {
