@@ -68,10 +68,11 @@ function isSameOrigin({ headers: { origin, host }, caller }: HttpRequest): boole
 }
 
 /** Without TLS, a page's GET to its own name has neither `Origin` nor a `Sec-Fetch-` header. */
-function mayBeBrowserRead({ method, headers }: HttpRequest): boolean {
+function mayBeBrowserRead({ method, headers, rawHeaders }: HttpRequest): boolean {
   if (method !== 'GET' && method !== 'HEAD') return false
-  // Node's fetch sends only the mode, and a browser both or neither. A page cannot set them.
+  // Some programs send only the mode, and a browser both or neither. A page cannot set them.
   if (headers['sec-fetch-mode'] !== undefined) return headers['sec-fetch-site'] !== undefined
-  // Some browsers let a page replace either header, but none lets it remove one.
-  return headers['accept-language'] !== undefined || /^Mozilla\//.test(headers['user-agent'] ?? '')
+  if (/^Mozilla\//.test(headers['user-agent'] ?? '')) return true
+  // A page may replace the user agent. It cannot remove the language, or begin as Node's fetch does.
+  return headers['accept-language'] !== undefined && rawHeaders?.[0] !== 'host'
 }

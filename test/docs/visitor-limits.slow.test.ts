@@ -11,7 +11,6 @@ import { expect, jest, test } from '@jest/globals'
 import { Controller, Get } from '@nestjs/common'
 import { APP_GUARD } from '@nestjs/core'
 import { Test } from '@nestjs/testing'
-import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import express from 'express'
 import Fastify from 'fastify'
 import { Hono } from 'hono'
@@ -21,6 +20,9 @@ import { Coordinator } from '../../recipes/index.js'
 import { startCluster } from '../../server/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { examplesOf } from '../support/docs/run-examples.js'
+
+// Jest lets this CommonJS package require NestJS only once that has been loaded.
+const { ThrottlerGuard, ThrottlerModule } = await import('@nestjs/throttler')
 
 /** The time limit is long while the cluster is up, so that a busy machine does not reach it. */
 type Options = { failOpen: boolean; timeoutMs: number }

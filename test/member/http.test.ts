@@ -2,8 +2,10 @@
 
 import { once } from 'node:events'
 import { get } from 'node:http'
+import type { LookupFunction } from 'node:net'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, test } from '@jest/globals'
+import { Agent } from 'undici'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
@@ -130,12 +132,14 @@ describe('web pages', () => {
     { origin: 'http://127.0.0.1:1' },
     { 'sec-fetch-site': 'cross-site' },
     { 'sec-fetch-site': 'same-site' },
-    { host: REBOUND, origin: `http://${REBOUND}` },
-    { host: REBOUND, 'user-agent': 'Mozilla/5.0' },
-    { host: REBOUND, 'user-agent': 'curl/8', 'accept-language': '' },
-    { host: REBOUND, 'sec-fetch-mode': 'cors', 'sec-fetch-site': 'same-origin' },
-    { host: '127.0.0.1.news.example', ...BROWSER },
-    { host: 'localhost.news.example', ...BROWSER },
+    { Host: REBOUND, origin: `http://${REBOUND}` },
+    { Host: REBOUND, 'user-agent': 'Mozilla/5.0' },
+    { Host: REBOUND, 'user-agent': 'curl/8', 'accept-language': '' },
+    { Host: REBOUND, 'user-agent': 'node', 'accept-language': '*', 'x-name': 'host' },
+    { host: REBOUND, ...BROWSER },
+    { Host: REBOUND, 'sec-fetch-mode': 'cors', 'sec-fetch-site': 'same-origin' },
+    { Host: '127.0.0.1.news.example', ...BROWSER },
+    { Host: 'localhost.news.example', ...BROWSER },
   ]
 
   /** Starts a member, and returns a function that gets a path from each of its listeners. */
@@ -164,21 +168,34 @@ describe('web pages', () => {
     for (const headers of PAGES)
       expect(await send(headers)).toEqual({ headers, statuses: [403, 403, 403] })
     const others: typeof PAGES = [
-      { host: REBOUND, 'user-agent': 'curl/8' },
-      { host: REBOUND, 'user-agent': 'node', 'accept-language': '*', 'sec-fetch-mode': 'cors' },
-      { host: 'localhost:1', origin: 'http://localhost:1' },
-      { host: '[::1]:1', ...BROWSER },
+      { Host: REBOUND, 'user-agent': 'curl/8' },
+      { Host: REBOUND, 'user-agent': 'node', 'accept-language': '*', 'sec-fetch-mode': 'cors' },
+      { Host: 'localhost:1', origin: 'http://localhost:1' },
+      { Host: '[::1]:1', ...BROWSER },
       { 'sec-fetch-site': 'none', ...BROWSER },
     ]
     for (const headers of others)
       expect(await send(headers)).toEqual({ headers, statuses: [200, 200, 200] })
-    expect((await send({ host: 'member.example', ...BROWSER })).statuses).toEqual([200, 200, 403])
+    expect((await send({ Host: 'member.example', ...BROWSER })).statuses).toEqual([200, 200, 403])
+  })
+
+  test("do not include Node's fetch, under any name", async () => {
+    const { url } = await start(1)
+    await server!.ready()
+    const lookup: LookupFunction = (_name, _options, done) =>
+      done(null, [{ address: '127.0.0.1', family: 4 }])
+    const dispatcher = new Agent({ connect: { lookup } })
+    const response = await fetch(`${url.replace('127.0.0.1', 'news.example')}/health`, {
+      dispatcher,
+    } as never)
+    await dispatcher.destroy()
+    expect(response.status).toBe(200)
   })
 
   test('are admitted by cors, but not to the peer port', async () => {
     const send = await startListeners({ cors: [PAGE, `http://${REBOUND}`] })
     expect((await send({ origin: PAGE })).statuses).toEqual([200, 200, 403])
-    expect((await send({ host: REBOUND, ...BROWSER })).statuses).toEqual([200, 200, 403])
+    expect((await send({ Host: REBOUND, ...BROWSER })).statuses).toEqual([200, 200, 403])
     expect((await send({ origin: `${PAGE}:1` })).statuses).toEqual([403, 403, 403])
   })
 })

@@ -29,6 +29,8 @@ const received: unknown[] = []
 /** Responds with the status and the location that the query asks for. */
 async function respond(request: IncomingMessage, response: ServerResponse) {
   const { method, url = '', headers } = request
+  // Without TLS, `fetch` sends this only to the loopback.
+  delete headers['sec-fetch-mode']
   received.push({ method, url, headers: Object.entries(headers).sort(), body: await text(request) })
   const query = new URLSearchParams(url.split('?')[1])
   response.sendDate = false
