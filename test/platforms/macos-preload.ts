@@ -26,8 +26,8 @@ require.cache[findBinding(`darwin-${process.arch}`)] = { exports, loaded: true }
 const { fsync, readFileSync } = fs
 const drive = process.env['DRIVE_DIR']
 Object.assign(fs, {
-  readFileSync(path: string, options: BufferEncoding) {
-    return readFileSync(String(path).replace(/^\/proc\//, '/no-proc/'), options)
+  readFileSync(path: string | URL, options: BufferEncoding) {
+    return readFileSync(String(path).startsWith('/proc/') ? '/no-proc' : path, options)
   },
   fsync(fd: number, done: fs.NoParamCallback) {
     const path = fs.readlinkSync(`/proc/self/fd/${fd}`)

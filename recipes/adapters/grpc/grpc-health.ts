@@ -85,8 +85,8 @@ export function grpcCheck(options: GrpcCheckOptions = {}): HealthCheck {
     })
   return (instance, signal) =>
     ask(instance, signal).catch((error: Error) => {
-      if (signal.aborted || !error.message.includes('altnames')) throw error
-      // Channels expect the name of the service in the certificate.
+      if (signal.aborted || !/altnames|servername/.test(error.message)) throw error
+      // Channels expect the name of the service in the certificate. grpc-js cannot ask for an IP address.
       return ask(instance, signal, { 'grpc.ssl_target_name_override': instance.name })
     })
 }

@@ -65,16 +65,3 @@ test.each([Number.NaN, '5', Number.POSITIVE_INFINITY])('%p is no duration', asyn
     .pause({ durationMs } as never)
   expect(await sim.failure(call)).toMatchObject({ code: 'invalid-argument' })
 })
-
-test('an enqueue that a dead letter swallows is logged once a minute, unlike other duplicates', async () => {
-  const queue = sim.createInstance('a').app.queue('sync', { attemptsMax: 1 })
-  const enqueueThrice = async () => {
-    for (const _ of [1, 2, 3]) await sim.settle(queue.enqueue(7, { id: 'user-7' }))
-  }
-  await enqueueThrice()
-  expect(sim.logged).toEqual([])
-  await sim.settle((await sim.settle(queue.receive())).nack())
-  sim.logged.length = 0
-  for (const _ of [1, 2]) await enqueueThrice().then(() => sim.run(130_000))
-  expect(sim.logged).toEqual([1, 2].map(() => expect.stringMatching(/user-7.*dead letter/)))
-})

@@ -29,7 +29,12 @@ describeReleased('the records of a service', () => {
       const ran: string[] = []
       const start = async (version: typeof from, instance: string) => {
         const app = await startService(version, cluster, {}, instance)
-        return { app, cron: await app.schedule('wide', LEAP_DAY, () => ran.push(instance)) }
+        // Only a node with the same declaration replaces another, and the default has changed.
+        const options = { catchUp: 'skip' } as const
+        return {
+          app,
+          cron: await app.schedule('wide', LEAP_DAY, () => ran.push(instance), options),
+        }
       }
       const members = await Promise.all(MEMBERS.map((name) => start(to, name)))
       const standby = await start(from, STANDBY)
