@@ -31,11 +31,14 @@ for (const server of ['conclave', 'etcd'])
     })
     afterAll(() => cluster?.stop())
 
-    function run(body: string, node = process.execPath, limitKiB = 'unlimited') {
+    function run(body: string, limitKiB = 'unlimited') {
       const CONCLAVE_ENDPOINTS = cluster.endpoints[0]!.replace('127.0.0.1', 'localhost')
       const script = `ulimit -c 0; ulimit -v ${limitKiB}; exec "$0" --input-type=module -e "$1"`
       const env = { ...process.env, CONCLAVE_ENDPOINTS }
-      return runProgram('sh', ['-c', script, node, `${START}\n${body}`], { cwd: ROOT, env })
+      return runProgram('sh', ['-c', script, process.execPath, `${START}\n${body}`], {
+        cwd: ROOT,
+        env,
+      })
     }
 
     test('a block with a busy thread pool keeps its lock, and lets another waiter pass', async () => {
@@ -62,10 +65,17 @@ for (const server of ['conclave', 'etcd'])
     })
 
     if (server === 'etcd') return
-    // Node reserves over 1.4 GiB before it runs any program.
-    test('works in 1.875 GiB of addresses', async () => {
+    // Node reserves about 1.25 GiB before it runs any program.
+    test('works in 2.5 GiB of addresses', async () => {
       const body = `console.log(await app.lock('a', () => block(5_000))); await app.close()`
-      const output = await run(body, process.execPath, `${1.875 * 2 ** 20}`)
-      expect(output).toMatchObject({ code: 0, stdout: 'timed-out\n' })
+      expect(await run(body, `${2.5 * 2 ** 20}`)).toMatchObject({ code: 0, stdout: 'timed-out\n' })
     })
+
+    test.each([1.5, 1.75, 2])(
+      'a program runs, with or without the thread, in %d GiB of addresses',
+      async (gib) => {
+        const body = `console.log(await app.lock('a', () => 'locked')); await app.close()`
+        expect(await run(body, `${gib * 2 ** 20}`)).toMatchObject({ code: 0, stdout: 'locked\n' })
+      },
+    )
   })

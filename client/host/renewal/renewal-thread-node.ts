@@ -13,6 +13,7 @@ import { nodeLoop, shareLoopTimes } from '../event-loop-node.js'
 import { parseAddress } from '../grpc/address.js'
 import { followConnections } from '../grpc/connected-hosts.js'
 import type { Log } from '../log.js'
+import { readFreeAddressSpace } from '../runtime/address-space.js'
 import { runInCleanContext } from '../runtime/clean-context.js'
 import { IS_NODE } from '../runtime/is-node.js'
 import { clearTimeout, performance, setTimeout } from '../runtime/real-timers.js'
@@ -23,6 +24,8 @@ import { exportTls } from './thread-tls.js'
 
 /** How long the thread waits for another client after the last one, in milliseconds. */
 const IDLE_MS = 1_000
+/** A thread reserves about 520 MiB of address space. If that fails, V8 ends the process. */
+const ADDRESS_BYTES_MIN = 544 * 2 ** 20
 
 /** The parts of a client that the thread depends on. */
 export interface RenewerOptions {
@@ -37,8 +40,15 @@ export function openNodeRenewer(options: RenewerOptions): Renewer | undefined {
   try {
     const loopMemory = shareLoopTimes()
     const shared = shareWithCopies<{ thread?: Thread }>(THREAD_NAME, {})
-    if (shared.thread === undefined || shared.thread.hasEnded)
+    if (shared.thread === undefined || shared.thread.hasEnded) {
+      if (readFreeAddressSpace() < ADDRESS_BYTES_MIN) {
+        options.log.warn(
+          'blockedMsMax has no effect: the thread that renews leases needs 544 MiB of free address space. Raise ulimit -v, or set blockedMsMax: 0.',
+        )
+        return undefined
+      }
       shared.thread = runInCleanContext(() => new Thread())
+    }
     return new NodeRenewer(shared.thread, options, loopMemory)
   } catch (error) {
     options.log.debug('the renewal thread cannot start', { error: messageOf(error) })

@@ -6,7 +6,10 @@
  */
 
 import { getHeapStatistics } from 'node:v8'
-import { readAddressSpaceLimit, readFreeAddressSpace } from '../process/address-space.js'
+import {
+  readAddressSpaceLimit,
+  readFreeAddressSpace,
+} from '../../../client/host/runtime/address-space.js'
 import type { DatabaseWrite } from './database.js'
 
 const MIB = 2 ** 20

@@ -43,7 +43,7 @@ describe('in a process that only runs a server', () => {
   test('only small writes block, and only if the caller allows it', async () => {
     expect(await blocks(10, true)).toBe(canBlock)
     expect(await blocks(10, false)).toBe(false)
-    expect(await blocks(10_000, true)).toBe(false)
+    expect(await blocks(20_000, true)).toBe(false)
   })
 
   test('writes stop blocking while the disk is slow', async () => {

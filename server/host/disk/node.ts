@@ -15,7 +15,7 @@ const BUFFERS_MAX = 1024
 const HAS_DURABLE_WRITES = process.platform === 'linux'
 
 /** A write that blocks the event loop has at most this many bytes. */
-const BLOCKING_BYTES_MAX = 4096
+const BLOCKING_BYTES_MAX = 16 * 1024
 /** Writes block the event loop only while they take less than this many milliseconds on average. */
 const BLOCKING_MS_MAX = 1.5
 /** Weight of the newest write in that average. */

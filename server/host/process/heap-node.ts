@@ -7,7 +7,7 @@
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { resourceLimits } from 'node:worker_threads'
-import { readFreeAddressSpace } from './address-space.js'
+import { readFreeAddressSpace } from '../../../client/host/runtime/address-space.js'
 import { type Heap, measureHeapData } from './heap.js'
 
 const MiB = 2 ** 20
