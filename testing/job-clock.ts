@@ -10,6 +10,7 @@ import {
   computeStartMs,
   createTicks,
   DEFAULTS,
+  decodeName,
   encodeName,
   type Name,
   type RunRecord,
@@ -93,7 +94,7 @@ export class JobClock implements TestClock {
   }
 
   async runNext(job: Name): Promise<RunRecord> {
-    const name = encodeName(job)
+    const name = decodeName(encodeName(job))
     const declared = (await this.#listJobs()).filter((one) => one.name === name)
     const first = declared[0]?.cron
     if (first === undefined) {
@@ -172,7 +173,8 @@ export class JobClock implements TestClock {
     const open = []
     for (const { app, name, cron: declared } of this.#jobs) {
       const cron = await declared
-      if (cron !== undefined && !app.closed) open.push({ app, name: encodeName(name), cron })
+      if (cron !== undefined && !app.closed)
+        open.push({ app, name: decodeName(encodeName(name)), cron })
     }
     return open
   }

@@ -19,13 +19,7 @@
  * `<scope>` is a service or `@shared`. `<name>` is one segment, so no name lies under another.
  */
 
-import { describeValue, invalidArgument } from '../../client/internal.js'
-
-/**
- * Name of a lock, job or other recipe. An array is a name in parts: `'a'` is the same as `['a']`,
- * and `['order', 7]` the same as `['order', '7']`.
- */
-export type Name = string | readonly (string | number | bigint)[]
+export { decodeName, encodeName, type Name } from '../core/name.js'
 
 export const DEFAULT_PREFIX = 'conclave'
 
@@ -40,32 +34,6 @@ export const ONCE_SUFFIX = '@once'
  * covers it, which users have in every version.
  */
 export const RW_SUFFIX = ',@rw'
-
-/** Returns the segment for a name. @throws {ConclaveError} `invalid-argument`. */
-export function encodeName(name: Name): string {
-  const parts: readonly unknown[] = Array.isArray(name) ? name : [name]
-  if (parts.length === 0) throw invalidArgument('A name must have at least one part.')
-  let encoded = encodePart(parts[0])
-  for (let i = 1; i < parts.length; i++) encoded += `,${encodePart(parts[i])}`
-  return encoded
-}
-
-/** Includes lone surrogates, which would all be stored as the same character. */
-const RESERVED = /[%/,@]|\p{Surrogate}/gu
-
-function escapeCharacter(character: string): string {
-  const hex = character.charCodeAt(0).toString(16).toUpperCase()
-  return hex.length > 2 ? `%u${hex}` : `%${hex}`
-}
-
-function encodePart(part: unknown): string {
-  if (typeof part === 'bigint' || Number.isFinite(part)) return String(part)
-  if (typeof part === 'string' && part !== '')
-    return part.search(RESERVED) < 0 ? part : part.replace(RESERVED, escapeCharacter)
-  throw invalidArgument(
-    `A name and each of its parts must be a non-empty string or a finite number, not ${describeValue(part)}.`,
-  )
-}
 
 /** Prefixes of the recipes, without a final slash. */
 export class CoordinatorKeys {

@@ -12,7 +12,6 @@ import { checkNotEmpty } from '../core/checks/names.js'
 import { FailureReporter } from '../core/failure-reporter.js'
 import { Cron, type CronOptions } from './cron.js'
 import { parseSchedule } from './schedule/schedule.js'
-import { checkJobName } from './store/check-job.js'
 import type { RunContext } from './worker/run-context.js'
 
 /** A job, with the interface that gojob defines. */
@@ -64,7 +63,7 @@ export class GoJob implements AsyncDisposable {
     for (const method of ['getName', 'run', 'stop'] as const)
       checkFunction(task?.[method], `task.${method}`)
     const name = task.getName()
-    checkJobName(name, 'task.getName()')
+    checkNotEmpty(name, 'task.getName()')
     const schedule = spec.trim() === '' ? EVERY_MINUTE : spec
     parseSchedule(schedule, { name, dialect: 'unix' })
     if (this.#tasks.has(name))
@@ -101,7 +100,7 @@ export class GoJob implements AsyncDisposable {
 
   /** Deletes a job on all nodes in the group, until it is added again. */
   async deleteByName(name: string): Promise<void> {
-    checkJobName(name)
+    checkNotEmpty(name, 'name')
     const known = this.#tasks.get(name)
     this.#tasks.delete(name)
     this.#cron?.removeHandler(name)

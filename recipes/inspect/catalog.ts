@@ -2,10 +2,11 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
-import { type CoordinatorKeys, encodeName, ONCE_SUFFIX, RW_SUFFIX } from '../coordinator/keys.js'
+import { type CoordinatorKeys, ONCE_SUFFIX, RW_SUFFIX } from '../coordinator/keys.js'
+import { decodeName, listSegments } from '../core/name.js'
 import type { Reader } from './reader.js'
 import { type Recognize, recognizeChild, searchPaths } from './search.js'
-import { toSemaphoreName, toSemaphorePath } from './semaphores.js'
+import { SEMAPHORE_SUFFIX, toSemaphoreName, toSemaphorePath } from './semaphores.js'
 
 /** Which part of a list to read. */
 export interface Slice {
@@ -51,6 +52,14 @@ const CANDIDATES_MAX = 10_000
 /** Upper bound on the rows with values that are compared with a filter for one page. */
 const FILTERED_ROWS_MAX = 1_000
 
+/** What may follow a name in the last segment of a path. */
+const SUFFIXES = ['', ONCE_SUFFIX, RW_SUFFIX]
+
+/** Returns `[<scope>/]<segment>[<suffix>]` with the name as the user wrote it. */
+export function spellPath(path: string): string {
+  return path.replace(/(?<=^|\/)[^/@]+?(?=(,?@\w+)?$)/, decodeName)
+}
+
 /** The recipes of one kind. */
 export class Catalog {
   readonly #reader: Reader
@@ -65,8 +74,10 @@ export class Catalog {
 
   /** Returns the name under which a path is shown. */
   toName(path: string): string {
-    if (this.isCoordinated(path)) return path.slice(this.#root.length)
-    return toSemaphoreName(this.#reader.coordinatorKeys, path) ?? path
+    const name = this.isCoordinated(path)
+      ? path.slice(this.#root.length)
+      : toSemaphoreName(this.#reader.coordinatorKeys, path)
+    return name === undefined ? path : this.#isEscaped ? spellPath(name) : name
   }
 
   isCoordinated(path: string): boolean {
@@ -100,35 +111,58 @@ export class Catalog {
 
   /**
    * Returns the path for a name as it is shown, a path, `./<path>`, or the last segments of a name.
+   * The spelling of the keys counts only if no recipe has that text as its name.
    *
    * @throws {ConclaveError} `not-found`; `invalid-argument`: the name is ambiguous.
    */
   async resolve(name: string): Promise<string> {
-    const own = toSemaphorePath(this.#reader.coordinatorKeys, name) ?? this.#root + name
-    const exact = name.startsWith('./') ? [name.slice(2)] : [own, name]
-    let found = await this.#keepExisting(exact)
-    if (found.length === 0 && exact.length > 1) found = await this.#findByEnding(name)
+    const found = await this.#find(name)
     const spell = (path: string) =>
       path === name ? `./${path}` : this.toName(path) === name ? path : this.toName(path)
     return pickOne(this.#reader, this.#spec.noun, name, found, spell)
   }
 
-  async #findByEnding(name: string): Promise<string[]> {
+  /** Services and cron groups have the same name in their keys. */
+  get #isEscaped(): boolean {
+    return this.#spec.folder !== 'services' && this.#spec.folder !== 'cron'
+  }
+
+  async #find(name: string): Promise<string[]> {
+    if (name.startsWith('./')) return this.#keepExisting([name.slice(2)])
     const root = this.#root
-    const scopes = this.#spec.recognizeScoped
+    const isScoped = this.#spec.recognizeScoped !== undefined
+    const scope = name.slice(0, isScoped ? name.indexOf('/') + 1 : 0)
+    const toPath = (end: string) =>
+      toSemaphorePath(this.#reader.coordinatorKeys, scope + end) ?? root + scope + end
+    const rest = name.slice(scope.length)
+    const whole = await this.#keepFirst([...this.#encode(rest).map(toPath), name], [toPath(rest)])
+    if (whole.length > 0) return whole
+    const scopes = isScoped
       ? await take(searchPaths(this.#reader, root, recognizeChild(root)), CANDIDATES_MAX)
       : []
+    const inScopes = (end: string) =>
+      scopes.flatMap((one) => SUFFIXES.map((suffix) => `${one}/${end}${suffix}`))
     const others = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)
-    return this.#keepExisting([
-      ...scopes.flatMap((scope) =>
-        ['', ONCE_SUFFIX, RW_SUFFIX].map((suffix) => `${scope}/${name}${suffix}`),
-      ),
-      // The name as a program has passed it to its Coordinator.
-      ...(this.#spec.recognizeScoped ? scopes : [root.slice(0, -1)]).map(
-        (parent) => `${parent}/${encodeName(name)}`,
-      ),
-      ...others.filter((path) => [path, this.toName(path)].some((one) => one.endsWith(`/${name}`))),
-    ])
+    const ending = others.filter((path) =>
+      [path, this.toName(path)].some((one) => one.endsWith(`/${name}`)),
+    )
+    return this.#keepFirst([...this.#encode(name).flatMap(inScopes), ...ending], inScopes(name))
+  }
+
+  /** Returns the last segments that are shown as this text. */
+  #encode(text: string): string[] {
+    if (!this.#isEscaped) return [text]
+    return [...SUFFIXES, SEMAPHORE_SUFFIX]
+      .filter((suffix) => text.endsWith(suffix))
+      .flatMap((suffix) =>
+        listSegments(text.slice(0, text.length - suffix.length)).map((one) => one + suffix),
+      )
+  }
+
+  async #keepFirst(paths: readonly string[], fallbacks: readonly string[]): Promise<string[]> {
+    const found = await this.#keepExisting(paths)
+    if (found.length > 0) return found
+    return this.#keepExisting(fallbacks.filter((path) => !paths.includes(path)))
   }
 
   async #keepExisting(paths: readonly string[]): Promise<string[]> {

@@ -1,8 +1,7 @@
 /** Reads elections together with the failures of their leaders, which leave no key between terms. */
 
-import { encodeName } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
-import { type Listed, passesFilter, pickOne, type Slice } from './catalog.js'
+import { type Listed, passesFilter, pickOne, type Slice, spellPath } from './catalog.js'
 import { LockReader } from './locks.js'
 import { readProblems } from './problems.js'
 import { Reader } from './reader.js'
@@ -32,9 +31,9 @@ export async function readElection(reader: Reader, name: string): Promise<LockSu
   try {
     return addFailure(await new LockReader(reader, 'leader').get(name), failing)
   } catch (error) {
-    const endings = [name.replace(/^\.\//, ''), encodeName(name)]
-    const matches = failing.filter(({ path }) =>
-      endings.some((end) => `/${path}`.endsWith(`/${end}`)),
+    const ending = `/${name.replace(/^\.\//, '')}`
+    const matches = failing.filter((one) =>
+      [one.name, one.path].some((text) => `/${text}`.endsWith(ending)),
     )
     if (!hasCode(error, 'not-found') || matches.length === 0) throw error
     return pickOne(reader, 'leader', name, matches, (match) => match.name)
@@ -55,7 +54,13 @@ async function readFailing({ client, prefix, request, pastRevision }: Reader) {
   for (const { kind, name: path, service: _, ...failing } of await readProblems(reader)) {
     if ((kind !== 'leader' && kind !== 'election') || all.has(path)) continue
     const vacant = { holders: [], waiters: [], waiting: 0 }
-    all.set(path, { name: path.slice(root.length), path, kind: 'leader', ...vacant, failing })
+    all.set(path, {
+      name: spellPath(path.slice(root.length)),
+      path,
+      kind: 'leader',
+      ...vacant,
+      failing,
+    })
   }
   return [...all.values()]
 }

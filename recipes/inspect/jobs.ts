@@ -3,11 +3,14 @@
 import type { KeyValue } from '../../client/index.js'
 import { readProperty } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
+import { listSegments } from '../core/name.js'
 import { hideOldSecrets } from '../core/stored-secrets.js'
 import { Cron } from '../cron/cron.js'
 import { DROP_CAUSES, type DroppedTicks, toDroppedTicks } from '../cron/store/dropped-ticks.js'
 import { FAILURES } from '../cron/store/history.js'
+import type { JobRecord } from '../cron/store/job.js'
 import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-info.js'
+import { spellJob } from '../cron/store/job-names.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, parseJobKey, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
@@ -42,6 +45,8 @@ const RECORDS = { limit: 10_000 } as const
 const SERIES_MAX = 1_000
 /** Upper bound on the parts of a job's last run that are read. */
 const PARTS_MAX = 100
+/** Upper bound on the segments of a group's path in the name of a job. */
+const GROUP_SEGMENTS_MAX = 16
 const NEWEST = { sort: 'key', order: 'descending' } as const
 
 /** The cron groups and their jobs. */
@@ -123,7 +128,7 @@ export class JobReader {
       slice,
       (kv) => kv.keyString.slice(prefix.length),
       (kv) =>
-        parseRun(kv)
+        parseRun(kv, job)
           .map(({ outcome, failure }) => `${outcome} ${failure?.message ?? ''}`)
           .join(),
     )
@@ -131,14 +136,16 @@ export class JobReader {
     const dropped = (await this.#readDropped(found))
       .filter((one) => one.fromMs >= fromMs! && !(one.fromMs >= toMs!))
       .filter(({ cause }) => passesFilter(slice, DROP_CAUSES[cause].outcome, cause))
-    return { items: items.flatMap(parseRun), next, dropped }
+    return { items: items.flatMap((kv) => parseRun(kv, spell(found))), next, dropped }
   }
 
   /** Returns a finished run, or undefined if the history does not have it. */
   async findRun(name: string, lane: string, run: string): Promise<RunRecord | undefined> {
-    const { path, job } = await this.#resolve(name)
-    const { kvs } = await this.#reader.read(toKeys(path).history({ job, lane }, run))
-    return kvs.flatMap(parseRun)[0]
+    const found = await this.#resolve(name)
+    const { kvs } = await this.#reader.read(
+      toKeys(found.path).history({ job: found.job, lane }, run),
+    )
+    return kvs[0] && parseRun(kvs[0], spell(found))[0]
   }
 
   /** Returns the name of a job's group, and which of the two is paused. */
@@ -159,7 +166,7 @@ export class JobReader {
 
   async openJob(name: string) {
     const found = await this.#resolve(name)
-    return { cron: this.#open(found.path), job: found.job, name: this.#toName(found) }
+    return { cron: this.#open(found.path), job: spell(found), name: this.#toName(found) }
   }
 
   async #readDropped({ path, job, kv }: FoundJob): Promise<DroppedTicks[]> {
@@ -184,20 +191,39 @@ export class JobReader {
     return new Cron(this.#reader.client, group, { prefix })
   }
 
-  #toName({ path, job }: FoundJob): string {
-    return `${this.#catalog.toName(path)}/${job}`
+  #toName(found: FoundJob): string {
+    return `${this.#catalog.toName(found.path)}/${spell(found)}`
   }
 
+  /** A name can contain `/`, so each one may end the group. The longest group comes first. */
   async #resolve(name: string): Promise<FoundJob> {
-    const [group, job] = splitLast(name)
-    const paths = group
-      ? [await this.#catalog.resolve(group)]
-      : await this.#catalog.listCandidates()
-    const found = await this.#reader.readMany(paths.map((path) => [toKeys(path).job(job)]))
-    const matches = found.flatMap(({ kvs }, i) =>
-      kvs.filter(isJobRecord).map((kv) => ({ path: paths[i]!, job, kv })),
+    const slashes = [...name.matchAll(/(?<=.)\//gs)].slice(0, GROUP_SEGMENTS_MAX)
+    let matches: FoundJob[] = []
+    for (const { index } of slashes.reverse()) {
+      const path = await this.#catalog.resolve(name.slice(0, index)).catch((error) => {
+        if (!hasCode(error, 'not-found')) throw error
+      })
+      if (path) matches = await this.#findIn([path], name.slice(index + 1))
+      if (matches.length > 0) break
+    }
+    if (matches.length === 0)
+      matches = await this.#findIn(await this.#catalog.listCandidates(), name)
+    const toKey = ({ path, job }: FoundJob) => `${this.#catalog.toName(path)}/${job}`
+    const toText = (match: FoundJob) =>
+      this.#toName(match) === name ? toKey(match) : this.#toName(match)
+    return pickOne(this.#reader, 'job', name, matches, toText)
+  }
+
+  /** Returns the jobs with this name in the groups, or else those with this segment. */
+  async #findIn(paths: readonly string[], name: string): Promise<FoundJob[]> {
+    const segments = [...new Set([...listSegments(name), name])]
+    const wanted = paths.flatMap((path) => segments.map((job) => ({ path, job })))
+    const read = await this.#reader.readMany(wanted.map(({ path, job }) => [toKeys(path).job(job)]))
+    const found = read.flatMap(({ kvs }, i) =>
+      kvs.filter(isJobRecord).map((kv) => ({ ...wanted[i]!, kv })),
     )
-    return pickOne(this.#reader, 'job', name, matches, (match) => this.#toName(match))
+    const named = found.filter((one) => spell(one) === name)
+    return named.length > 0 ? named : found.filter(({ job }) => job === name)
   }
 
   async #summarize(jobs: readonly FoundJob[]): Promise<JobSummary[]> {
@@ -217,7 +243,7 @@ export class JobReader {
       for (const kv of [found.kv, ...live.flatMap(({ kvs }) => kvs)]) index.put(kv)
       if (!index.jobs.has(found.job)) return []
       const info = createJobInfo(index, found.job, nowMs)
-      const last = pickLastRun(history!.kvs.flatMap(parseRun))
+      const last = pickLastRun(history!.kvs.flatMap((kv) => parseRun(kv, info.job.name)))
       // Against the current time, every job of an old revision would seem late.
       const overdueMs =
         shownMs === undefined ? undefined : findOverdueTick(index, found.job, info, nowMs)
@@ -225,6 +251,12 @@ export class JobReader {
       return [{ name: this.#toName(found), ...info, last, overdueMs, ...troubles }]
     })
   }
+}
+
+/** Returns the name of a job as the user wrote it. */
+function spell({ job, kv }: FoundJob): string {
+  const record = parseValue(kv) as JobRecord | undefined
+  return record?.name === job ? spellJob(record) : job
 }
 
 function toGroupReads(keys: CronKeys): Read[] {
@@ -275,9 +307,9 @@ function isJobRecord(kv: KeyValue): boolean {
 }
 
 /** Returns the run in a key, or none if its value has another format. */
-function parseRun(kv: KeyValue): RunRecord[] {
+function parseRun(kv: KeyValue, job: string): RunRecord[] {
   const run = parseValue(kv) as RunRecord | undefined
-  return typeof run?.outcome === 'string' ? [run] : []
+  return typeof run?.outcome === 'string' ? [{ ...run, job }] : []
 }
 
 function parseValue(kv: KeyValue): unknown {

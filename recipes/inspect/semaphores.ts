@@ -5,19 +5,24 @@ import { toPosition, toSpan } from './key-spans.js'
 import { findContenderPath } from './lock-search.js'
 import type { Reader } from './reader.js'
 
-const SUFFIX = '@semaphore'
+/** Ends the name under which a semaphore is shown. */
+export const SEMAPHORE_SUFFIX = '@semaphore'
 const PAGE_KEYS = 2_000
 /** Upper bound on the pages of one search. An idle semaphore keeps one key for about an hour. */
 const PAGES_MAX = 10
 
 /** Returns the name under which a path is shown. Undefined unless it is such a semaphore's. */
 export function toSemaphoreName({ semaphores }: CoordinatorKeys, path: string): string | undefined {
-  return path.startsWith(`${semaphores}/`) ? path.slice(semaphores.length + 1) + SUFFIX : undefined
+  return path.startsWith(`${semaphores}/`)
+    ? path.slice(semaphores.length + 1) + SEMAPHORE_SUFFIX
+    : undefined
 }
 
 /** The inverse of {@link toSemaphoreName}. */
 export function toSemaphorePath({ semaphores }: CoordinatorKeys, name: string): string | undefined {
-  return name.endsWith(SUFFIX) ? `${semaphores}/${name.slice(0, -SUFFIX.length)}` : undefined
+  return name.endsWith(SEMAPHORE_SUFFIX)
+    ? `${semaphores}/${name.slice(0, -SEMAPHORE_SUFFIX.length)}`
+    : undefined
 }
 
 /**

@@ -139,22 +139,22 @@ export class ScheduledJob {
 
   /** Stops the ticks on all replicas until {@link resume}, even across restarts. */
   async pause(): Promise<void> {
-    await this.#openGroup().pause({ job: this.#storedName })
+    await this.#openGroup().pause({ job: this.#method.name })
   }
 
   /** Ends a {@link pause}. */
   async resume(): Promise<void> {
-    await this.#openGroup().resume({ job: this.#storedName })
+    await this.#openGroup().resume({ job: this.#method.name })
   }
 
   /** Starts a run on one replica, and returns its name in the history. */
   async trigger(): Promise<string> {
-    return this.#openGroup().trigger(this.#storedName)
+    return this.#openGroup().trigger(this.#method.name)
   }
 
   /** Returns the finished runs of all replicas, newest first. `limit` defaults to 20. */
   async history(options: { readonly limit?: number } = {}): Promise<RunRecord[]> {
-    return this.#openGroup().history(this.#storedName, options)
+    return this.#openGroup().history(this.#method.name, options)
   }
 
   /** @internal Lets the job run, once the application has started. */

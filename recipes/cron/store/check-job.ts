@@ -12,7 +12,7 @@ import {
   type Known,
   messageOf,
 } from '../../../client/internal.js'
-import { checkSegment } from '../../core/checks/names.js'
+import { checkNotEmpty } from '../../core/checks/names.js'
 import { toPlainSchedule } from '../schedule/schedule.js'
 import { findTimeZone } from '../schedule/time-zone.js'
 import { checkZoneName } from '../schedule/zone-names.js'
@@ -130,8 +130,8 @@ function checkJob(job: CronJob): void {
   checkObject(job, 'job', "{ name: 'invoices', schedule: '0 6 * * *' }")
   checkOptionNames(job, JOB_NAMES)
   checkParts(job)
-  checkJobName(job.name, 'name')
-  if (job.handler !== undefined) checkSegment(job.handler, 'handler')
+  checkNotEmpty(job.name, 'name')
+  if (job.handler !== undefined) checkNotEmpty(job.handler, 'handler')
   const times = [job.schedule, job.runAtMs, job.runInMs].filter((time) => time !== undefined)
   if (times.length > 1)
     throw invalidArgument(
@@ -164,12 +164,6 @@ export function checkOverlap(overlap: OverlapOption | undefined): void {
   checkOneOf(overlap, OVERLAP_OPTIONS, 'overlap')
 }
 
-/** @throws {ConclaveError} `invalid-argument`: not a valid job name. */
-export function checkJobName(name: string, label = 'name'): void {
-  checkSegment(name, label)
-  if (name.includes('@')) throw invalidArgument(`${label} must not contain '@': '${name}'.`)
-}
-
 /** @throws {ConclaveError} `invalid-argument`: not an object of strings. */
 export function checkTags(tags: NodeTags): void {
   checkObject(tags, 'tags', "{ zone: 'a' }")
@@ -199,7 +193,7 @@ function checkNumbers(job: CronJob): void {
 
 function checkAfter({ name, after }: CronJob): void {
   if (after === undefined) return
-  checkJobName(after.job, 'after.job')
+  checkNotEmpty(after.job, 'after.job')
   checkOneOf(after.on, ['success', 'failure', 'end'], 'after.on')
   if (after.job === name)
     throw invalidArgument(`after.job must be another job, not '${name}' itself.`)

@@ -1,6 +1,7 @@
 /** The state of a job, as `Cron.jobs` returns it. */
 
-import { type CronJob, toDefinition } from './job.js'
+import type { CronJob, JobRecord } from './job.js'
+import { spellJob } from './job-names.js'
 import { computeCountedUpToMs } from './job-times.js'
 import type { LiveIndex } from './live-index.js'
 import type { MarkerRecord } from './records.js'
@@ -97,4 +98,10 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
   const nextMs = paused === undefined && !isOver ? job.ticks.next(lastMs) : undefined
   const nodes = index.placement.assign(job.value).eligible
   return { job: toDefinition(job.value), paused, nextMs, nodes, counters, running, waiting }
+}
+
+/** Returns a job as `put` takes it, without the fields that a put adds. */
+function toDefinition(record: JobRecord): CronJob {
+  const { sinceMs: _ms, times: _times, declaration: _declaration, spelling, ...job } = record
+  return { ...job, ...spelling, name: spellJob(record) }
 }

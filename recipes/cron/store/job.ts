@@ -44,7 +44,7 @@ export interface JobAfter {
  * triggered.
  */
 export interface CronJob {
-  /** Name of the job, without `/` or `@`. */
+  /** Name of the job. */
   readonly name: string
   /** Cron expression, or a nickname such as `@daily`; see `parseSchedule`. */
   readonly schedule?: string
@@ -225,6 +225,8 @@ export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
    * that it has replaced, newest first.
    */
   readonly declaration?: { readonly digest: string; readonly replaced: readonly string[] }
+  /** The options as they were put, if the record has other names; see job-names.ts. */
+  readonly spelling?: Pick<CronJob, 'name' | 'after'>
 }
 
 const DAY_MS = 86_400_000
@@ -265,14 +267,4 @@ export function hasDefaultCatchUp({ schedule, catchUp, graceMs }: CronJob): bool
 export function getAttemptsMax({ attemptsMax, backoffMinMs, backoffMaxMs }: CronJob): number {
   const hasBackoff = (backoffMinMs ?? backoffMaxMs) !== undefined
   return attemptsMax ?? (hasBackoff ? Number.POSITIVE_INFINITY : 1)
-}
-
-/** Returns a job as `put` takes it, without the fields that a put adds. */
-export function toDefinition({
-  sinceMs: _ms,
-  times: _times,
-  declaration: _declaration,
-  ...job
-}: JobRecord): CronJob {
-  return job
 }

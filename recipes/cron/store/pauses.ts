@@ -11,6 +11,7 @@ import {
   type RequestOptions,
 } from '../../../client/index.js'
 import { hidePasswords } from '../../../client/internal.js'
+import type { Name } from '../../core/name.js'
 import { markHidden } from '../../core/stored-secrets.js'
 import { type CronKeys, WHOLE_GROUP } from './keys.js'
 import { createPauseRecord } from './pause-record.js'
@@ -21,7 +22,7 @@ import { retryUnknownOutcome } from './requests.js'
 /** Options for `Cron.pause` and `Cron.resume`. */
 export interface PauseOptions extends RequestOptions {
   /** Name of the job. Default: all jobs in the group. */
-  readonly job?: string
+  readonly job?: Name
   /** Reason, shown by `Cron.jobs`. Its secrets are hidden, as in a failure. Default: empty. */
   readonly note?: string
   /** Who paused or resumed it, shown by `Cron.jobs`. Default: empty. */
@@ -43,7 +44,8 @@ export function writePause(
   client: Keyspace,
   keys: CronKeys,
   paused: boolean,
-  { job, note = '', by = '', ...options }: PauseOptions,
+  job: string | undefined,
+  { job: _name, note = '', by = '', ...options }: PauseOptions,
 ): Promise<boolean> {
   const key = keys.pause(job ?? WHOLE_GROUP)
   const guards = job === undefined ? [] : [compare(keys.job(job)).exists()]

@@ -10,6 +10,7 @@ import {
 } from '../../../client/index.js'
 import { pickRequestOptions } from '../../../client/internal.js'
 import { hasCode } from '../../core/errors.js'
+import { decodeName } from '../../core/name.js'
 import { Slices } from '../../core/slices.js'
 import type { CronKeys } from './keys.js'
 import { type IndexedJob, LiveIndex } from './live-index.js'
@@ -102,5 +103,5 @@ async function readRanges(
 
 /** Creates the error for a job that does not exist. */
 export function createNoJobError(name: string): ConclaveError {
-  return new ConclaveError('not-found', `There is no job '${name}' in the group.`)
+  return new ConclaveError('not-found', `There is no job '${decodeName(name)}' in the group.`)
 }

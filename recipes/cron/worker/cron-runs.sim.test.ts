@@ -448,8 +448,6 @@ describe('if the response is lost', () => {
 describe('invalid calls are rejected', () => {
   const INVALID_JOBS: [string, object][] = [
     ['no name', { name: '' }],
-    ['a separator in the name', { name: 'a/b' }],
-    ['the lane separator in the name', { name: 'a@b' }],
     ['an invalid schedule', { name: 'a', schedule: 'soon' }],
     ['an unknown time zone', { name: 'a', schedule: '* * * * *', timeZone: 'Mars/Base' }],
     ['both a schedule and runAtMs', { name: 'a', schedule: '* * * * *', runAtMs: 1 }],

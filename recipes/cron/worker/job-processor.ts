@@ -11,6 +11,7 @@
 import type { Session } from '../../core/session/session.js'
 import { describeZoneRisk } from '../schedule/zone-names.js'
 import type { NodeTags } from '../store/job.js'
+import { spellJob } from '../store/job-names.js'
 import { computeCountedUpToMs } from '../store/job-times.js'
 import { laneName } from '../store/keys.js'
 import type { IndexedJob } from '../store/live-index.js'
@@ -133,7 +134,7 @@ export class JobProcessor {
     ) {
       const { schedule, timeZone } = job.value
       const risk = schedule && timeZone && describeZoneRisk(timeZone)
-      if (risk) reports.warnOnce(risk, `Job '${local.name}'`)
+      if (risk) reports.warnOnce(risk, `Job '${spellJob(job.value)}'`)
       const stored = index.lanesOf(local.name).map(({ id }) => id.lane)
       for (const lane of new Set([...lanes.keys(), ...stored]))
         wakeAtMs = Math.min(wakeAtMs, this.#processLane(local, job, assignment, lane, cycle))
@@ -152,7 +153,7 @@ export class JobProcessor {
     const leftMs = local.unservedSinceMs + UNSERVED_REPORT_MS - nowMs
     if (leftMs > 0) return wallMs + Math.ceil(leftMs)
     local.unservedSinceMs = FOREVER
-    this.#context.reports.reportUnservedJob(local.name, value.handler ?? local.name)
+    this.#context.reports.reportUnservedJob(spellJob(value), value.handler ?? spellJob(value))
     return FOREVER
   }
 
@@ -225,7 +226,7 @@ export class JobProcessor {
   #checkCounterAhead(local: LocalJob, view: LaneView, wallMs: number): void {
     const aheadMs = computeCountedUpToMs(view) - wallMs
     if (aheadMs > REPORTED_AHEAD_MS_MIN && !local.isAheadReported)
-      this.#context.reports.reportCounterAhead(local.name, aheadMs)
+      this.#context.reports.reportCounterAhead(spellJob(view.job.value), aheadMs)
     if (!view.isAbandoned) local.isAheadReported = aheadMs > REPORTED_AHEAD_MS_MIN
   }
 
@@ -240,7 +241,7 @@ export class JobProcessor {
         retryMs = 0
         lane.requiredRevision = result.revision
         if (step.kind === 'start') this.#runs.add(session, step.open!, result.revision)
-        this.#context.reports.reportStep(view.id, step)
+        this.#context.reports.reportStep({ ...view.id, job: spellJob(view.job.value) }, step)
         observeStep(this.#context, view.job.value, step)
       }
     } catch (error) {

@@ -20,6 +20,7 @@ import { formatFailure, recordFailure } from '../../core/failure-record.js'
 import type { Work } from '../../core/session/retained-keys.js'
 import type { Session } from '../../core/session/session.js'
 import type { JobRecord } from '../store/job.js'
+import { spellJob } from '../store/job-names.js'
 import { laneName } from '../store/keys.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
 import type { ClaimContext } from './claim-context.js'
@@ -215,7 +216,7 @@ export class Run {
     const run = this
     const data = open.data === undefined ? job.data : open.data
     return {
-      job: open.job,
+      job: spellJob(job),
       lane: open.lane,
       node: this.#deps.context.node,
       scheduledMs: open.scheduledMs,

@@ -2,6 +2,7 @@
 
 import { formatFailure } from '../../core/failure-record.js'
 import type { Problem } from '../../core/problems.js'
+import { spellPath } from '../catalog.js'
 import type { InspectListOptions, Inspector } from '../inspector.js'
 import { readProblems, type SharedProblem } from '../problems.js'
 import { Reader } from '../reader.js'
@@ -51,7 +52,7 @@ export async function checkProblems(
     .filter((one) => isLasting(one, nowMs))
     .map((one): Finding => {
       const [severity, problem, remedy] = TEXTS[one.kind]
-      const subject = check === 'leaders' ? one.name.slice(root.length) : one.service
+      const subject = check === 'leaders' ? spellPath(one.name.slice(root.length)) : one.service
       return { check, severity, subject, problem, detail: describe(one, nowMs), remedy }
     })
   return { findings, checked: all.length, next: undefined, isPartial: reader.isPartial }

@@ -1,0 +1,57 @@
+/**
+ * Converts between the name of a job and the segment in its keys, which the records call its name.
+ *
+ * A declared job has the escaped segment of its name. A job that is put has the name itself, unless
+ * that contains `/` or `@`, or is the name of a job with an escaped segment. Its record then has `spelling`.
+ */
+
+import type { Keyspace, RequestOptions } from '../../../client/index.js'
+import { pickRequestOptions } from '../../../client/internal.js'
+import { checkNotEmpty } from '../../core/checks/names.js'
+import { decodeName, encodeName, listSegments, type Name } from '../../core/name.js'
+import { jobCodec } from './codecs.js'
+import type { CronJob, JobRecord } from './job.js'
+import type { CronKeys } from './keys.js'
+
+/** Returns the name of a job as the user wrote it. */
+export function spellJob({ name, declaration, spelling }: JobRecord): string {
+  return spelling?.name ?? (declaration === undefined ? name : decodeName(name))
+}
+
+/** Returns the segment of a name that no stored job has. @throws {ConclaveError} `invalid-argument`. */
+export function toSegment(name: Name, label = 'name'): string {
+  if (Array.isArray(name)) return encodeName(name)
+  checkNotEmpty(name as string, label)
+  return /[/@]/.test(name as string) ? encodeName(name) : (name as string)
+}
+
+/**
+ * Returns the segment of the job with this name, or else that of {@link toSegment}. Only a name
+ * with `%` or `,` needs a read.
+ */
+export async function findSegment(
+  client: Keyspace,
+  keys: CronKeys,
+  name: Name,
+  options: RequestOptions,
+): Promise<string> {
+  const fallback = toSegment(name)
+  for (const segment of typeof name === 'string' ? listSegments(name) : []) {
+    if (segment === fallback && !name.includes(',')) break
+    const kv = await client.kv.get(keys.job(segment), pickRequestOptions(options))
+    if (kv !== null && spellJob(kv.decode(jobCodec)) === name) return segment
+  }
+  return fallback
+}
+
+/** Returns a job with the segments for its name and for `after`, and with their spelling if that differs. */
+export async function withSegments(
+  job: CronJob,
+  find: (name: string) => Promise<string>,
+): Promise<CronJob & Pick<JobRecord, 'spelling'>> {
+  const name = await find(job.name)
+  const after = job.after && { ...job.after, job: await find(job.after.job) }
+  if (name === job.name && after?.job === job.after?.job) return job
+  const spelling = { name: job.name, ...(job.after && { after: job.after }) }
+  return { ...job, name, ...(after && { after }), spelling }
+}
