@@ -4,7 +4,7 @@ import type { Client } from '../../../client/index.js'
 import { Inspector } from '../../../recipes/internal.js'
 import type { RecipeKind } from '../../completion/value-kinds.js'
 
-/** Returns the first 200 names, and the last segments of those that are unambiguous. */
+/** Returns the first 200 names, and the short forms of those that are unambiguous. */
 export async function listRecipeNames(
   client: Client,
   kind: RecipeKind,
@@ -20,8 +20,13 @@ export async function listRecipeNames(
     job: () => inspector.jobs(page),
     queue: () => inspector.queues(page),
   }
-  const names = (await lists[kind]()).items.map(({ name }) => name)
+  const { items } = await lists[kind]()
+  const names = items.map(({ name }) => name)
   if (typed === '') return names
-  const short = names.map((name) => name.slice(name.lastIndexOf('/') + 1))
+  const short = items.map((one) => {
+    if ('job' in one) return one.job.name
+    if (one.name === one.path) return one.name.slice(one.name.lastIndexOf('/') + 1)
+    return kind === 'queue' ? one.name : one.name.slice(one.name.indexOf('/') + 1)
+  })
   return [...names, ...short.filter((one) => short.indexOf(one) === short.lastIndexOf(one))]
 }

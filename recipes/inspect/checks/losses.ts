@@ -7,7 +7,7 @@ import {
   toLossFolder,
 } from '../../coordinator/loss-record.js'
 import { explainLoss, LOSS_NOUNS } from '../../core/losses/loss.js'
-import { take, toListed } from '../catalog.js'
+import { spellPath, take, toListed } from '../catalog.js'
 import type { InspectListOptions, Inspector } from '../inspector.js'
 import { Reader } from '../reader.js'
 import { recognizeChild, searchPaths } from '../search.js'
@@ -51,7 +51,7 @@ function byAge(a: LossRecord, b: LossRecord): number {
 function toFinding(subject: string, record: LossRecord, nowMs: number): Finding {
   const { kind, name, id, owner, count, atMs } = record
   const { reason, remedy } = explainLoss(record)
-  const work = `${LOSS_NOUNS[kind]} '${name}'${id === undefined ? '' : ` ('${id}')`}`
+  const work = `${LOSS_NOUNS[kind]} '${spellPath(name)}'${id === undefined ? '' : ` ('${id}')`}`
   const when = formatWhen(Math.min(atMs, nowMs), nowMs)
   const detail = `${reason} ${owner} lost ${work} ${when}${count > 1 ? `, ${count} in all` : ''}.`
   return { check: 'losses', severity: 'warning', subject, problem: 'lost work', detail, remedy }

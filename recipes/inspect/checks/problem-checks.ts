@@ -70,6 +70,6 @@ function describe(problem: SharedProblem, nowMs: number): string {
   const what =
     kind === 'leader'
       ? `Its callback has thrown ${count} times in ${span}`
-      : `'${name}', for ${span}`
+      : `'${spellPath(name)}', for ${span}`
   return `${what}, on ${where}: ${formatFailure(failure)}`
 }
