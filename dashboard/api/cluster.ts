@@ -3,21 +3,23 @@
 import { type Alarm, ConclaveError, type Member } from '../../client/index.js'
 import { describeValue, invalidArgument, messageOf } from '../../client/internal.js'
 import type { Context } from './context.js'
+import { getLastMembers, listMembers } from './member-list.js'
 import { findProbe, PROBE_TIMEOUT_MS, type Probe, probeEndpoint } from './member-probe.js'
 import type { Params } from './params.js'
 
 /** Time limit of the second request for alarms, which get no response without a quorum. */
 const ALARMS_RETRY_MS = 300
 
+const NO_STATUS = 'is up, but gave no status. A login that was idle needs a quorum to be renewed.'
+
 export const queries = {
   async cluster(context: Context) {
     const { client, request } = context
-    const listMembers = (timeoutMs: number) =>
-      client.cluster.list({ ...request, timeoutMs, linearizable: false })
+    const list = (timeoutMs: number) =>
+      listMembers(client, { ...request, timeoutMs, linearizable: false })
     const listAlarms = (timeoutMs: number) => client.maintenance.alarms({ ...request, timeoutMs })
-    // If the endpoint in use hangs, the second request goes to another one.
-    const [members, alarms, probes] = await Promise.all([
-      listMembers(PROBE_TIMEOUT_MS).catch(() => listMembers(request.timeoutMs!)),
+    const [listed, alarms, probes] = await Promise.all([
+      list(PROBE_TIMEOUT_MS).catch(() => undefined),
       listAlarms(PROBE_TIMEOUT_MS)
         .catch(() => listAlarms(ALARMS_RETRY_MS))
         .then(
@@ -26,6 +28,9 @@ export const queries = {
         ),
       Promise.all(client.endpoints.map((endpoint) => probeEndpoint(context, endpoint))),
     ])
+    const last = probes.some(({ responds }) => responds) ? getLastMembers(client) : undefined
+    // If the endpoint in use hangs, the second request goes to another one.
+    const members = listed ?? last ?? (await list(request.timeoutMs!))
     const statuses = probes.flatMap(({ status }) => status ?? [])
     const [newest] = statuses.filter((one) => one.leader).sort((a, b) => b.raftTerm - a.raftTerm)
     const leaderIndex = statuses.find((one) => one.header.memberId === newest?.leader)?.raftIndex
@@ -75,13 +80,15 @@ function readMemberId(params: Params): bigint {
 function describeMember(member: Member, probe: Probe | undefined, leaderIndex: number | undefined) {
   const { id, name, clientUrls, isLearner } = member
   const { status, metrics = {}, metricsProblem } = probe ?? {}
+  const state = findState(member, probe)
+  const problem = state === 'no status' ? NO_STATUS : probe?.problem
   return {
     id,
     name,
     isLearner,
     address: probe?.endpoint ?? clientUrls[0],
-    state: findState(member, probe),
-    problems: status?.errors ?? (probe?.problem === undefined ? [] : [probe.problem]),
+    state,
+    problems: status?.errors ?? (problem === undefined ? [] : [problem]),
     version: status?.version,
     conclaveVersion: probe?.conclaveVersion,
     /** Log entries of the leader that the member has not applied. */
@@ -106,5 +113,6 @@ function describeMember(member: Member, probe: Probe | undefined, leaderIndex: n
 function findState({ name }: Member, probe: Probe | undefined) {
   if (probe?.status) return 'up'
   if (name === '') return 'not started'
-  return probe === undefined || probe.isDenied ? 'not asked' : 'unreachable'
+  if (probe === undefined || probe.isDenied) return 'not asked'
+  return probe.responds ? 'no status' : 'unreachable'
 }

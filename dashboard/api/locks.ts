@@ -1,12 +1,10 @@
 /** Queries and actions for locks and leaders. */
 
 import { ConclaveError } from '../../client/index.js'
-import { CoordinatorKeys } from '../../recipes/coordinator/keys.js'
 import { hasCode } from '../../recipes/core/errors.js'
-import { listReleasedLocks } from '../../recipes/inspect/deleted.js'
 import { listTerms } from '../../recipes/inspect/lock-history.js'
 import { Reader } from '../../recipes/inspect/reader.js'
-import { toSemaphorePath } from '../../recipes/inspect/semaphores.js'
+import { listReleasedLocks, resolveFreeLock } from '../../recipes/inspect/released-locks.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
 
@@ -17,17 +15,16 @@ export const queries = {
 
   /** A lock, or with `isLeader` an election. `held` is absent if it is free. */
   async lock(context: Context, params: Params) {
-    const { inspector, read, prefix } = context
+    const { client, inspector, read, prefix } = context
     const [name, kind] = [params.text('name'), params.flag('isLeader') ? 'leader' : 'lock'] as const
     try {
       const held = await inspector[kind](name, read)
-      return { path: held.path, held }
+      return { name: held.name, path: held.path, held }
     } catch (error) {
       if (!hasCode(error, 'not-found')) throw error
-      const own = toSemaphorePath(new CoordinatorKeys(prefix), name) ?? `${prefix}/${kind}s/${name}`
-      const path = name.startsWith('./') ? name.slice(2) : own
-      await checkReadable(context, path)
-      return { path, held: undefined }
+      const free = await resolveFreeLock(new Reader(client, prefix, read), kind, name)
+      await checkReadable(context, free.path)
+      return { ...free, held: undefined }
     }
   },
 

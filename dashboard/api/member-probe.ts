@@ -38,6 +38,8 @@ export async function probeEndpoint(
     endpoint,
     status: status.status === 'fulfilled' ? status.value : undefined,
     problem: status.status === 'rejected' ? messageOf(status.reason) : undefined,
+    /** The metrics need no login. */
+    responds: status.status === 'fulfilled' || metrics.status === 'fulfilled',
     isDenied: status.status === 'rejected' && hasCode(status.reason, 'permission-denied'),
     conclaveVersion: version.status === 'fulfilled' ? version.value : undefined,
     metrics: metrics.status === 'fulfilled' ? metrics.value : undefined,

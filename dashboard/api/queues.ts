@@ -2,11 +2,13 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { hasCode } from '../../recipes/core/errors.js'
+import { hasErrorPattern } from '../../recipes/inspect/queue/dead.js'
 import { readStatus } from '../../recipes/inspect/queue/stats.js'
 import { searchValues } from '../../recipes/inspect/queue/value-search.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import { countOf } from '../../recipes/inspect/wording.js'
 import { QueueKeys } from '../../recipes/queue/store/keys.js'
+import { createOutcomeDeletions } from '../../recipes/queue/store/outcomes.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
 import { readQueueHistory } from './queues/history.js'
@@ -109,6 +111,19 @@ export const actions = {
   async deleteItem(context: Context, params: Params) {
     const id = params.text('id')
     const { queue, name } = await open(context, params)
+    if (params.flag('isFinished')) {
+      const deletions = createOutcomeDeletions(new QueueKeys(queue.name), id)
+      const { responses } = await context.client
+        .txn()
+        .then(...deletions)
+        .commit(context.request)
+      if (responses.some((one) => one.type === 'delete' && one.deleted > 0))
+        return `Deleted '${id}' from '${name}'.`
+      throw new ConclaveError(
+        'not-found',
+        `The queue '${name}' no longer has a finished item '${id}'.`,
+      )
+    }
     if (await queue.remove(id, context.request)) return `Deleted '${id}' from '${name}'.`
     throw new ConclaveError(
       'not-found',
@@ -118,9 +133,12 @@ export const actions = {
 
   // The next three make many requests. They time out only if the cluster stops responding.
 
+  /** With `pattern`, only the letters that `deadLetters` lists for it. */
   async requeueDeadLetters(context: Context, params: Params) {
     const { queue, name } = await open(context, params)
-    return `Requeued ${countOf(await queue.dead.requeueAll(), 'dead letter')} in '${name}'.`
+    const pattern = params.findText('pattern')
+    const count = await queue.dead.requeueAll({}, (record) => hasErrorPattern(record, pattern))
+    return `Requeued ${countOf(count, 'dead letter')} in '${name}'.`
   },
 
   async purgeDeadLetters(context: Context, params: Params) {

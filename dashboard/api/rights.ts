@@ -2,14 +2,25 @@
 
 import { ConclaveError } from '../../client/index.js'
 import { hasCode } from '../../recipes/core/errors.js'
+import { readAuthEnabled } from '../../recipes/inspect/checks/auth-state.js'
 import { listGrantedSpans, type Span } from '../../recipes/inspect/key-spans.js'
 import type { Context } from './context.js'
 
 /** These requests need a quorum, and the page must open without one. */
 const TIMEOUT_MS = 2_000
 
-/** Returns the keys that the visitor may write. Undefined if it may do everything, or that is unknown. */
-export async function findWritableSpans({
+/** `writable` has the keys that the visitor may write, and is undefined if it may do everything. */
+export async function readRights(context: Context) {
+  try {
+    return { areRightsKnown: true, writable: await findWritableSpans(context) }
+  } catch (error) {
+    if (!(error instanceof ConclaveError)) throw error
+    // Asking again would not help a user who may not read its own roles.
+    return { areRightsKnown: hasCode(error, 'permission-denied'), writable: undefined }
+  }
+}
+
+async function findWritableSpans({
   client,
   isLoggedIn,
   request,
@@ -17,19 +28,7 @@ export async function findWritableSpans({
   const { auth, username } = client
   if (username === undefined) return undefined
   const options = { ...request, timeoutMs: TIMEOUT_MS }
-  const isEnabled = () =>
-    auth.status(options).then(
-      ({ enabled }) => enabled,
-      (error) => hasCode(error, 'permission-denied'),
-    )
-  try {
-    if (!isLoggedIn && !(await isEnabled())) return undefined
-    const { roles } = await auth.users.get(username, options)
-    return roles.includes('root')
-      ? undefined
-      : await listGrantedSpans(auth, roles, 'write', options)
-  } catch (error) {
-    if (error instanceof ConclaveError) return undefined
-    throw error
-  }
+  if (!isLoggedIn && !(await readAuthEnabled(client, options))) return undefined
+  const { roles } = await auth.users.get(username, options)
+  return roles.includes('root') ? undefined : listGrantedSpans(auth, roles, 'write', options)
 }

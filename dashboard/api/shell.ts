@@ -1,11 +1,13 @@
 /** Queries for the frame around the views: the settings, the kept history, and names to search. */
 
+import { hasCode } from '../../recipes/core/errors.js'
 import { type KeptHistory, readKeptHistory } from '../../recipes/inspect/kept-history.js'
 import type { Context } from './context.js'
-import { findWritableSpans } from './rights.js'
+import type { Params } from './params.js'
+import { readRights } from './rights.js'
 
-/** Names of each kind that the search offers. Others are found by their whole name. */
-const NAMES_MAX = 200
+/** Names of each kind that the search offers. */
+const NAMES_MAX = 12
 
 const NO_HISTORY: KeptHistory = { firstRevision: 0, revision: 0, earliestMs: undefined }
 
@@ -23,16 +25,34 @@ export const queries = {
   /** The status without the history, which cannot be read without a quorum, and the visitor's rights. */
   settings: async (context: Context) => ({
     ...toStatus(context, NO_HISTORY),
-    writable: await findWritableSpans(context),
+    ...(await readRights(context)),
   }),
 
   /** The time of the moment that is shown. */
   moment: async ({ nowMs }: Context) => ({ atMs: nowMs }),
 
-  async names({ inspector, read }: Context) {
-    const page = { ...read, limit: NAMES_MAX }
-    const kinds = ['services', 'locks', 'leaders', 'jobs', 'queues'] as const
-    const lists = await Promise.all(kinds.map((kind) => inspector[kind](page)))
-    return kinds.flatMap((kind, i) => lists[i]!.items.map(({ name }) => ({ kind, name })))
+  /** The first names of each kind that contain `filter`, and the one that it names. */
+  async names({ inspector, read }: Context, params: Params) {
+    const filter = params.findText('filter')
+    const getters = {
+      services: (name: string) =>
+        inspector.instances(name, { ...read, limit: 1 }).then(() => ({ name })),
+      locks: (name: string) => inspector.lock(name, read),
+      leaders: (name: string) => inspector.leader(name, read),
+      jobs: (name: string) => inspector.job(name, read),
+      queues: (name: string) => inspector.queue(name, read),
+    }
+    const search = async (kind: keyof typeof getters) => {
+      const { items, next } = await inspector[kind]({ ...read, filter, limit: NAMES_MAX })
+      const names = new Set(items.map(({ name }) => name))
+      try {
+        if (filter && next) names.add((await getters[kind](filter)).name)
+      } catch (error) {
+        if (!hasCode(error, 'not-found') && !hasCode(error, 'invalid-argument')) throw error
+      }
+      return [...names].map((name) => ({ kind, name }))
+    }
+    const kinds = Object.keys(getters) as (keyof typeof getters)[]
+    return (await Promise.all(kinds.map(search))).flat()
   },
 }

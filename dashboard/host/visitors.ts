@@ -6,6 +6,7 @@ import { sleep } from '../../client/internal.js'
 import { hasCode } from '../../recipes/core/errors.js'
 import { readAuthEnabled } from '../../recipes/inspect/checks/auth-state.js'
 import { REQUEST_TIMEOUT_MS, type Visitor } from '../api/context.js'
+import { listMembers } from '../api/member-list.js'
 import { Refusal } from './responses.js'
 
 /** With more sessions, the one that has been unused longest ends. */
@@ -70,7 +71,7 @@ export class Visitors {
       throw new Error('The option login must pass its argument to connect() as the option auth.')
     try {
       // The client logs in before its first call.
-      await client.cluster.list(REQUEST)
+      await listMembers(client, REQUEST)
       this.checkOpen()
     } catch (error) {
       client.close()

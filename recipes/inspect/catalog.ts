@@ -42,6 +42,8 @@ export interface CatalogSpec {
   readonly folder: keyof CoordinatorKeys
   /** Set if a Coordinator's paths are `<service>/<name>`. Default: they have one segment. */
   readonly recognizeScoped?: Recognize
+  /** Lists the paths `<folder>/<service>` for a short name. Default: those that have keys. */
+  readonly listScopes?: () => Promise<string[]>
   /** Yields the paths of those that are not in `folder`. */
   readonly searchOthers: (after: string | undefined) => AsyncIterable<string>
   readonly exists: (path: string) => Promise<boolean>
@@ -122,6 +124,16 @@ export class Catalog {
     return pickOne(this.#reader, this.#spec.noun, name, found, spell)
   }
 
+  /** Returns the paths that are shown as this whole name, whether or not they exist. */
+  listPaths(name: string): string[] {
+    const at = this.#spec.recognizeScoped ? name.indexOf('/') + 1 : 0
+    return this.#encode(name.slice(at)).map((end) => this.#toPath(name.slice(0, at) + end))
+  }
+
+  #toPath(escaped: string): string {
+    return toSemaphorePath(this.#reader.coordinatorKeys, escaped) ?? this.#root + escaped
+  }
+
   /** Services and cron groups have the same name in their keys. */
   get #isEscaped(): boolean {
     return this.#spec.folder !== 'services' && this.#spec.folder !== 'cron'
@@ -130,16 +142,14 @@ export class Catalog {
   async #find(name: string): Promise<string[]> {
     if (name.startsWith('./')) return this.#keepExisting([name.slice(2)])
     const root = this.#root
-    const isScoped = this.#spec.recognizeScoped !== undefined
-    const scope = name.slice(0, isScoped ? name.indexOf('/') + 1 : 0)
-    const toPath = (end: string) =>
-      toSemaphorePath(this.#reader.coordinatorKeys, scope + end) ?? root + scope + end
-    const rest = name.slice(scope.length)
-    const whole = await this.#keepFirst([...this.#encode(rest).map(toPath), name], [toPath(rest)])
+    const whole = await this.#keepFirst([...this.listPaths(name), name], [this.#toPath(name)])
     if (whole.length > 0) return whole
-    const scopes = isScoped
-      ? await take(searchPaths(this.#reader, root, recognizeChild(root)), CANDIDATES_MAX)
-      : []
+    const {
+      recognizeScoped,
+      listScopes = () =>
+        take(searchPaths(this.#reader, root, recognizeChild(root)), CANDIDATES_MAX),
+    } = this.#spec
+    const scopes = recognizeScoped ? await listScopes() : []
     const inScopes = (end: string) =>
       scopes.flatMap((one) => SUFFIXES.map((suffix) => `${one}/${end}${suffix}`))
     const others = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)

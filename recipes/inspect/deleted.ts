@@ -13,15 +13,6 @@ const NAMES_MAX = 50
 const AGES_MS = [1, 15, 120, 720].map((minutes) => minutes * 60_000)
 const SERVICES_MAX = 1_000
 
-/** Lists the locks that were released or given up in the last revisions, newest first. */
-export async function listReleasedLocks(reader: Reader) {
-  const released = await findDeleted(reader, `${reader.coordinatorKeys.locks}/`)
-  const times = await reader.readTimes([...released.values()])
-  return [...released]
-    .reverse()
-    .map(([name, revision]) => ({ name, revision, atMs: times.get(revision) }))
-}
-
 /** Lists the services that have no instance, but had one in the last revisions or at one of those times. */
 export async function listLostServices(reader: Reader, client: Client): Promise<string[]> {
   const root = `${reader.coordinatorKeys.services}/`

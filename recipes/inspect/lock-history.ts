@@ -31,7 +31,7 @@ type Span = Untimed & { fromRevision: number; toRevision: number | undefined }
 
 const ITEMS_MAX = 50
 /** Revisions to search. A member reads every one of them, so the longer search comes second. */
-const WINDOWS = [1_000, 20_000]
+export const WINDOWS = [1_000, 20_000]
 /** Upper bound on the contenders at the start of a search. */
 const CONTENDERS_MAX = 10_000
 /** Upper bound on the holders of a read-write lock or semaphore at one revision. */

@@ -31,6 +31,15 @@ export function findScopedPath(key: LeasedKey): string | undefined {
   return parent?.endsWith(RW_SUFFIX) ? parent : path
 }
 
+/** Returns the path of a Coordinator's lock or semaphore for a deleted key, which has no lease. */
+export function findDeletedPath(key: string): string | undefined {
+  const id = CONTENDER_KEY.exec(key)?.[2]
+  if (id === undefined) return undefined
+  const lease = id.startsWith('-') ? -BigInt(`0x${id.slice(1)}`) : BigInt(`0x${id}`)
+  const path = findScopedPath({ keyString: key, lease })
+  return path?.replace(/(?<=\/semaphores\/[^/]+\/[^/]+)\/permits$/, '')
+}
+
 /** Makes a search use `findPath`. It reads only the leases of keys that end in what may be an id. */
 export function recognizeContender(findPath: (key: LeasedKey) => string | undefined): Recognize {
   return async ({ keyString }, readLease) =>

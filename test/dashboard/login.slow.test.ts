@@ -10,18 +10,13 @@ import { listen } from '../support/dashboard/listen.js'
 import { connectTo } from '../support/processes/tool-commands.js'
 import { addUsers, call } from './call.js'
 import { holdLock } from './hold-lock.js'
+import { logIn } from './looks.js'
 import { describeShop, type ShopBed } from './use-shop.js'
 
 jest.setTimeout(120_000)
 
 const RELEASE = { name: 'Release', exact: true }
 const LOCK = 'locks?name=orders/ledger'
-
-async function logIn(page: Page, username: string, password = `${username}-pw`): Promise<void> {
-  await page.getByLabel('User name').fill(username)
-  await page.getByLabel('Password').fill(password)
-  await page.getByRole('button', { name: 'Log in' }).click()
-}
 
 async function release(page: Page): Promise<void> {
   for (const parent of [page, page.getByRole('dialog')])
@@ -81,6 +76,32 @@ function declare({ shop, open }: ShopBed): void {
     await root.auth.users.changePassword('reader', 'new')
     await logIn(page, 'reader', 'new')
     await page.getByRole('button', { name: 'Log out' }).waitFor()
+  })
+
+  test('a login ends after 8 hours without use, and the next one returns to the view', async () => {
+    const { root } = await start()
+    await root.auth.enable()
+    const { clock } = root
+    let skippedMs = 0
+    const client = connectTo(shop().cluster.endpoints[0]!, {
+      auth: false,
+      clock: {
+        now: () => clock.now() + skippedMs,
+        wall: () => clock.wall(),
+        after: (...args) => clock.after(...args),
+        soon: (run) => clock.soon(run),
+      },
+    })
+    const page = await open(LOCK, {
+      url: await listen(createDashboard({ client, login: connectAs })),
+    })
+    await logIn(page, 'root')
+    await page.getByRole('button', RELEASE).waitFor()
+    skippedMs = 8 * 3_600_000 + 1
+    await page.getByLabel('Password').waitFor()
+    expect(await page.locator('body').innerHTML()).not.toContain('ledger')
+    await logIn(page, 'root')
+    await page.getByRole('button', RELEASE).waitFor()
   })
 
   test('a user with one prefix sees and changes only that', async () => {

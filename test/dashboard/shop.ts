@@ -21,6 +21,8 @@ export interface ShopOptions {
   readonly members?: number
   /** Default: ours. */
   readonly server?: ServerProgram
+  /** Flags for every member. */
+  readonly flags?: readonly string[]
   /** Default: true. Without them, the store is empty. */
   readonly hasWorkers?: boolean
 }
@@ -38,8 +40,13 @@ export class Shop {
     this.inspector = new Inspector(client)
   }
 
-  static async start({ members = 1, server, hasWorkers = true }: ShopOptions = {}): Promise<Shop> {
-    const cluster = await ProcessCluster.start(members, server && { server })
+  static async start({
+    members = 1,
+    server,
+    flags = [],
+    hasWorkers = true,
+  }: ShopOptions = {}): Promise<Shop> {
+    const cluster = await ProcessCluster.start(members, { flags, ...(server && { server }) })
     await cluster.leader()
     const client = connect({ endpoints: cluster.endpoints, env: {} })
     const shop = new Shop(cluster, client, await serveDashboard({ client }))

@@ -4,7 +4,7 @@ import { signal, useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { type ActionName, type ApiError, post } from '../state/api.js'
-import { refresh } from '../state/live-query.js'
+import { actionCount, refresh } from '../state/live-query.js'
 import { notify } from '../state/notices.js'
 import { useIsAllowed } from '../state/rights.js'
 import { past, type Values } from '../state/route.js'
@@ -30,6 +30,8 @@ export interface ActionProps {
   children?: ComponentChildren
   /** Converts the values of the inputs. An error that it throws is shown. */
   toParams?: (inputs: Inputs) => Values
+  /** Returns a question about the inputs, which the visitor must confirm as well. */
+  findDoubt?: (inputs: Inputs) => string | undefined
   isDestructive?: boolean
   command?: CommandWords | ((inputs: Inputs) => CommandWords)
   onDone?: () => void
@@ -76,25 +78,43 @@ export function ActionDialog() {
 
 function Question(props: ActionProps) {
   const { label, question = '', children, command, isDestructive } = props
-  const state = useSignal<{ isBusy?: true; error?: string }>({})
+  const state = useSignal<{ isBusy?: true; error?: string; doubt?: string; isLeaving?: true }>({})
   const form = useRef<HTMLFormElement>(null)
   const inputs = useSignal<Inputs>({})
   const readInputs = () => {
     inputs.value = Object.fromEntries(new FormData(form.current!)) as Inputs
   }
-  useLayoutEffect(readInputs, [])
+  const initial = useRef('')
+  useLayoutEffect(() => {
+    readInputs()
+    initial.current = JSON.stringify(inputs.value)
+  }, [])
+  const edit = () => {
+    readInputs()
+    if (!state.value.isBusy)
+      state.value = { ...(state.value.error && { error: state.value.error }) }
+  }
+  const mayClose = () => {
+    if (state.value.isBusy || JSON.stringify(inputs.value) === initial.current) return true
+    state.value = { isLeaving: true }
+    return false
+  }
+  const { isBusy, doubt, isLeaving } = state.value
+  const verb = props.submitLabel ?? label
   const submit = async (event: SubmitEvent) => {
     event.preventDefault()
     if (state.value.isBusy) return
     readInputs()
-    state.value = { isBusy: true }
+    const found = doubt === undefined ? props.findDoubt?.(inputs.value) : undefined
+    state.value = found === undefined ? { isBusy: true } : { doubt: found }
+    if (found !== undefined) return
     await run(props, inputs.value).then(close, (error: Error) => {
       state.value = { error: error.message }
     })
   }
   return (
-    <Dialog label={escapeText(question)} onClose={close}>
-      <form ref={form} class="stack" onInput={readInputs} onSubmit={submit}>
+    <Dialog label={escapeText(question)} onClose={close} mayClose={mayClose}>
+      <form ref={form} class="stack" onInput={edit} onSubmit={submit}>
         <h2>
           <Name text={question} />
         </h2>
@@ -104,15 +124,20 @@ function Question(props: ActionProps) {
             <Name text={state.value.error} />
           </Callout>
         )}
+        {(doubt || isLeaving) && (
+          <Callout tone="warn">
+            <Name text={doubt ?? 'Discard your changes? You can also go on editing.'} />
+          </Callout>
+        )}
         <div class="row end">
           <button type="button" class="button" onClick={close}>
-            Cancel
+            {isLeaving ? 'Discard' : 'Cancel'}
           </button>
           <button
             type="submit"
             class={isDestructive ? 'button primary destructive' : 'button primary'}
           >
-            {state.value.isBusy ? 'Working…' : (props.submitLabel ?? label)}
+            {isBusy ? 'Working…' : doubt ? `${verb} anyway` : verb}
           </button>
         </div>
         {command && (
@@ -128,6 +153,7 @@ async function run({ action, params, toParams, onDone }: ActionProps, inputs: In
     notify(await post(action, { ...params, ...(toParams?.(inputs) ?? inputs) }))
     onDone?.()
   } finally {
+    actionCount.value++
     refresh()
   }
 }

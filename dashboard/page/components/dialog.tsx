@@ -7,11 +7,13 @@ interface DialogProps {
   label: string
   class?: string
   onClose: () => void
+  /** Is called on Escape. The dialog stays open if it returns false. */
+  mayClose?: () => boolean
   children: ComponentChildren
 }
 
 /** Is open while it is rendered. */
-export function Dialog({ label, onClose, children, ...rest }: DialogProps) {
+export function Dialog({ label, onClose, mayClose, children, ...rest }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null)
   useLayoutEffect(() => {
     const dialog = element.current!
@@ -19,8 +21,17 @@ export function Dialog({ label, onClose, children, ...rest }: DialogProps) {
     // Closing returns the focus to where it was.
     return () => dialog.close()
   }, [])
+  const guard = (event: Event) => mayClose?.() === false && event.preventDefault()
   return (
-    <dialog ref={element} aria-label={label} onClose={onClose} {...rest}>
+    <dialog
+      ref={element}
+      aria-label={label}
+      onClose={onClose}
+      onCancel={guard}
+      // A browser lets a page prevent only the first of two cancel events.
+      onKeyDown={(event) => event.key === 'Escape' && guard(event)}
+      {...rest}
+    >
       {children}
     </dialog>
   )

@@ -69,11 +69,7 @@ export function showNoMatch(
   isFiltered = Boolean(getListParams(param).filter),
 ) {
   if (!isFiltered) return undefined
-  return (
-    <Empty
-      text={
-        next ? 'No match so far. The next page searches further.' : 'Nothing matches the filter.'
-      }
-    />
-  )
+  if (next) return <Empty text="No match so far. The next page searches further." />
+  const isFirst = getListParams(param).after === undefined
+  return <Empty text={isFirst ? 'Nothing matches the filter.' : 'There is no further match.'} />
 }

@@ -1,7 +1,9 @@
 /** Tables, and links between the pages of a list. On a phone, each row becomes a block. */
 
 import type { ComponentChildren } from 'preact'
-import { linkWith, route } from '../state/route.js'
+import { useEffect } from 'preact/hooks'
+import { go, linkWith, route } from '../state/route.js'
+import { getListParams } from './filter.js'
 
 /** The cells of a row, by heading. A heading that starts with `#` aligns numbers; `_` hides it. */
 export type Columns<T> = Readonly<Record<string, (row: T, index: number) => ComponentChildren>>
@@ -53,11 +55,17 @@ interface PagerProps {
   page: { readonly next?: string | number | undefined; readonly isPartial?: boolean }
   /** The parameter of the address that has the position. Default: `after`. */
   param?: string
+  /** Whether the page has no rows. If it is the last of an unfiltered list, the first is opened. */
+  isEmpty?: boolean
 }
 
 /** The foot of a list. */
-export function Pager({ page: { next, isPartial }, param = 'after' }: PagerProps) {
+export function Pager({ page: { next, isPartial }, param = 'after', isEmpty }: PagerProps) {
   const isFirst = route.value.params[param] === undefined
+  const isGone = isEmpty && !isFirst && next === undefined && !getListParams(param).filter
+  useEffect(() => {
+    if (isGone) go(linkWith({ [param]: undefined }), true)
+  }, [isGone])
   if (isFirst && next === undefined && !isPartial) return null
   return (
     <div class="pager">

@@ -25,12 +25,16 @@ export function App() {
 }
 
 function Frame() {
-  const whole = useQuery('status', {}, { isPresent: true })
-  if (whole.data) reportRevision(whole.data.history.revision, whole.nowMs)
-  const settings = useQuery('settings', {}, { isPresent: true, isOnce: true })
   const { view, params } = route.value
   const { hasPast = false } = findView(view) ?? {}
-  // The view of the cluster is needed most when there is no quorum.
+  // The view of the cluster is needed most when there is no quorum, and `status` needs one.
+  const whole = useQuery('status', {}, { isPresent: true, isOnce: !hasPast })
+  if (whole.data) reportRevision(whole.data.history.revision, whole.nowMs)
+  const settings = useQuery(
+    'settings',
+    {},
+    { isPresent: true, isOnce: true, isComplete: (one) => one.areRightsKnown },
+  )
   const status = hasPast || whole.data ? whole : settings
   return (
     <StatusContext.Provider value={status.data}>

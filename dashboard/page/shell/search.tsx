@@ -5,6 +5,7 @@ import { useEffect } from 'preact/hooks'
 import { Dialog } from '../components/dialog.js'
 import { Icon } from '../components/icon.js'
 import { Name } from '../components/inline.js'
+import { Callout } from '../components/layout.js'
 import type { Data } from '../state/api.js'
 import { useQuery } from '../state/live-query.js'
 import { go, linkTo } from '../state/route.js'
@@ -18,6 +19,8 @@ const KINDS = {
   queues: { view: 'queues', noun: 'queue' },
 }
 const MATCHES_MAX = 12
+/** The pause in typing after which the names are read. */
+const TYPING_MS = 150
 
 /** The button and its dialog. */
 export function Search() {
@@ -50,34 +53,68 @@ export function Search() {
 }
 
 function SearchDialog({ onClose }: { onClose: () => void }) {
-  const state = useSignal({ text: '', index: 0 })
-  const { text, index } = state.value
-  const matches = findMatches(text, useQuery('names', {}, { isOnce: true }).data ?? [])
+  const state = useSignal({ text: '', index: 0, isEntered: false })
+  const { text, isEntered } = state.value
+  const filter = useSignal('')
+  useEffect(() => {
+    const timer = setTimeout(() => {
+      filter.value = text.trim()
+    }, TYPING_MS)
+    return () => clearTimeout(timer)
+  }, [text])
+  const result = useQuery('names', { filter: filter.value || undefined }, { isOnce: true })
+  const { data, error } = filter.value === text.trim() ? result : ({} as typeof result)
+  const isLoading = data === undefined && error === undefined
+  const matches = findMatches(text, data ?? [], isLoading)
+  const index = Math.min(state.value.index, matches.length - 1)
+  const follow = () => {
+    go(matches[index]!.href)
+    onClose()
+  }
+  // An Enter that came before the names waits for them.
+  useEffect(() => {
+    if (isEntered && data) follow()
+  }, [isEntered, data])
   const onKeyDown = (event: KeyboardEvent) => {
     const step = { ArrowDown: 1, ArrowUp: matches.length - 1 }[event.key]
-    if (step !== undefined) state.value = { text, index: (index + step) % matches.length }
-    else if (event.key === 'Enter') {
-      go(matches[index]!.href)
-      onClose()
-    } else return
+    if (step !== undefined)
+      state.value = { text, index: (index + step) % matches.length || 0, isEntered: false }
+    else if (event.key !== 'Enter' || event.isComposing) return
+    else if (error) follow()
+    else state.value = { ...state.value, isEntered: true }
     event.preventDefault()
   }
   return (
     <Dialog label="Search" class="palette" onClose={onClose}>
-      <input
-        role="combobox"
-        aria-label="Search"
-        aria-expanded="true"
-        aria-controls="matches"
-        aria-activedescendant={`match-${index}`}
-        placeholder="A service, lock, job, queue or key"
-        autocomplete="off"
-        spellcheck={false}
-        onInput={({ currentTarget }) => {
-          state.value = { text: currentTarget.value, index: 0 }
-        }}
-        onKeyDown={onKeyDown}
-      />
+      <div class="row">
+        <input
+          role="combobox"
+          aria-label="Search"
+          aria-expanded="true"
+          aria-controls="matches"
+          aria-activedescendant={index < 0 ? undefined : `match-${index}`}
+          placeholder="A service, worker, lock, job, queue or key"
+          autocomplete="off"
+          spellcheck={false}
+          onInput={({ currentTarget }) => {
+            state.value = { text: currentTarget.value, index: 0, isEntered: false }
+          }}
+          onKeyDown={onKeyDown}
+        />
+        <button type="button" class="button bare" aria-label="Close" onClick={onClose}>
+          <Icon name="close" />
+        </button>
+      </div>
+      {isLoading && (
+        <p class="muted" role="status">
+          Searching…
+        </p>
+      )}
+      {error && (
+        <Callout tone="bad">
+          <Name text={error.message} />
+        </Callout>
+      )}
       <div id="matches" role="listbox" aria-label="Matches">
         {matches.map(({ href, label, kind }, i) => (
           <a
@@ -97,8 +134,13 @@ function SearchDialog({ onClose }: { onClose: () => void }) {
   )
 }
 
-/** Lists the known names that contain the text, then the ways to look the text up as it is. */
-function findMatches(text: string, names: Data<'names'>) {
+/** Lists the names that contain the text, the closest first, then the ways to look the text up as it is. */
+function findMatches(text: string, names: Data<'names'>, isLoading: boolean) {
+  const wanted = text.trim().toLowerCase()
+  const rank = ({ label }: { label: string }) => {
+    const name = label.toLowerCase()
+    return name === wanted ? 0 : name.endsWith(`/${wanted}`) ? 1 : 2
+  }
   const known = [
     ...VIEWS.map(({ id, title }) => ({ href: linkTo(id), label: title, kind: 'view' })),
     ...names.map(({ kind, name }) => ({
@@ -106,8 +148,10 @@ function findMatches(text: string, names: Data<'names'>) {
       label: name,
       kind: KINDS[kind].noun,
     })),
-  ].filter(({ label }) => label.toLowerCase().includes(text.trim().toLowerCase()))
-  if (text === '') return known.slice(0, MATCHES_MAX)
+  ]
+    .filter(({ label }) => label.toLowerCase().includes(wanted))
+    .sort((a, b) => rank(a) - rank(b))
+  if (wanted === '' || isLoading) return known.slice(0, MATCHES_MAX)
   const lookups = Object.values(KINDS).map(({ view, noun }) => ({
     href: linkTo(view, { name: text.trim() }),
     label: text,

@@ -127,6 +127,9 @@ class LiveQuery {
   }
 }
 
+/** Number of the actions that this page has run. */
+export const actionCount = signal(0)
+
 /** Runs all queries of the page now. */
 export function refresh(): void {
   for (const one of running.peek()) void one.run()
@@ -157,7 +160,7 @@ export function useQuery<Name extends QueryName>(
   const all = { ...params, ...moment }
   const live = useMemo(
     () => new LiveQuery(name, all, !moment && !isOnce, pauseMs, isComplete),
-    [name + toSearch(all)],
+    [name + toSearch(all), isOnce],
   )
   useEffect(() => live.start(), [live])
   // While the slider moves, the view keeps its data until that of the new moment arrives.

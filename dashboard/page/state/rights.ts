@@ -8,10 +8,10 @@ import type { Values } from './route.js'
 /** The frame provides it, once it has loaded. */
 export const SettingsContext = createContext<Data<'settings'> | undefined>(undefined)
 
-/** Returns false if the visitor may write none of the keys that an action changes. */
+/** Returns false if the visitor may write none of the keys that an action changes, or that is unknown. */
 export function useIsAllowed(action: ActionName, { path, name, hex }: Values): boolean {
   const settings = useContext(SettingsContext)
-  if (settings === undefined || settings.isReadOnly) return false
+  if (!settings?.areRightsKnown || settings.isReadOnly) return false
   const { writable, prefix } = settings
   if (writable === undefined) return true
   const overlaps = (first: string, end: string) =>

@@ -20,7 +20,7 @@ export async function listDead(
   const { items, next } = await scanFolders(reader, [keys.all('dead')], slice, (kv) => {
     const [id, record] = [getEnding(kv.keyString), parseDeadRecord(kv)]
     const error = getError(record)
-    if (pattern !== undefined && toErrorPattern(error) !== pattern) return undefined
+    if (!hasErrorPattern(record, pattern)) return undefined
     const passes = passesFilter(slice, id, record?.group) || passesErrorFilter(slice, error)
     return passes ? { id, record } : undefined
   })
@@ -57,6 +57,14 @@ export async function listDeadErrors(
   const to = from + slice.limit
   const items = [...errors.values()].sort((a, b) => b.count - a.count).slice(from, to)
   return { items, next: to < errors.size ? String(to) : undefined }
+}
+
+/** Whether the error of a letter has this pattern. Every letter passes without one. */
+export function hasErrorPattern(
+  record: DeadRecord | undefined,
+  pattern: string | undefined,
+): boolean {
+  return pattern === undefined || toErrorPattern(getError(record)) === pattern
 }
 
 /** A filter with a placeholder is also compared with the pattern, so a listed error finds its letters. */

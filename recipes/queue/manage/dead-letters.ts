@@ -73,6 +73,8 @@ const LIST_NAMES: Known<keyof DeadListOptions> = {
   requireLeader: true,
 }
 
+type LetterTest = (record: DeadRecord | undefined) => boolean
+
 const LIMIT = 100
 const LIMIT_MAX = 1_000
 /** Values per request; each may be up to 1 MiB. */
@@ -177,10 +179,10 @@ export class DeadLetters<T = unknown> {
    *
    * @returns their number.
    */
-  requeueAll(options: WaitOptions = {}): Promise<number> {
+  requeueAll(options: WaitOptions = {}, /** @internal */ isWanted?: LetterTest): Promise<number> {
     return this.#removeAll(options, async (waiting) => {
       let count = 0
-      for (const ids of toBatches(await this.#listInOrder(waiting), BATCH_KEYS))
+      for (const ids of toBatches(await this.#listInOrder(waiting, isWanted), BATCH_KEYS))
         count += await this.#changer.change(ids, waiting, requeue)
       return count
     })
@@ -214,12 +216,14 @@ export class DeadLetters<T = unknown> {
   }
 
   /** Lists the ids of all letters, in the order of their items. Their keys are ordered by id. */
-  async #listInOrder(waiting: WaitContext): Promise<string[]> {
+  async #listInOrder(waiting: WaitContext, isWanted?: LetterTest): Promise<string[]> {
     const letters = new SortedList<readonly [...ItemOrder, id: string]>(
       (a, b) => a[0] - b[0] || a[1] - b[1] || compareStrings(a[2], b[2]),
     )
     await changeAll(this.#client, this.#keys.all('dead'), waiting, async (kvs) => {
-      for (const kv of kvs) letters.add([...getLetterOrder(kv), getEnding(kv.keyString)])
+      for (const kv of kvs)
+        if (isWanted?.(parseDeadRecord(kv)) ?? true)
+          letters.add([...getLetterOrder(kv), getEnding(kv.keyString)])
       return 0
     })
     return letters.toArray().map(([, , id]) => id)

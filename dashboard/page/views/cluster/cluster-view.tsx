@@ -62,7 +62,13 @@ function Summary({ members, leader, term, revision, tolerated, alarms, silentEnd
       )}
       <Facts
         facts={{
-          Leader: leader ? <Name text={nameMember(members, leader)} /> : 'none',
+          Leader: leader ? (
+            <Name text={nameMember(members, leader)} />
+          ) : revision ? (
+            'none'
+          ) : (
+            'unknown'
+          ),
           Tolerates: tolerated < 0 ? 'no quorum' : failures,
           Alarms: alarms.problem ? 'unknown' : alarms.list.length || 'none',
           Revision: revision ? formatNumber(revision) : undefined,

@@ -82,6 +82,7 @@ export function Members({ members, leader }: Data<'cluster'>) {
 
 function Role({ state, isLearner, isLeader }: Member & { isLeader: boolean }) {
   if (state === 'unreachable' || state === 'not started') return <Badge tone="bad">{state}</Badge>
+  if (state === 'no status') return <Badge tone="warn">up, no status</Badge>
   return (
     <>
       {isLeader ? (

@@ -52,6 +52,11 @@ export function EditKey({ name, value, modRevision }: EditKeyProps) {
       params={{ name: name.text, hex: name.isHex, modRevision }}
       question={`Edit '${formatKey(name)}'`}
       toParams={(inputs) => readValue(inputs, draft)}
+      findDoubt={({ value = '', isValueHex }) => {
+        if (draft.isHex || isValueHex || findJsonError(draft.text)) return undefined
+        const error = findJsonError(value)
+        return error && `The value was JSON, and no longer is: ${error}. Save it anyway?`
+      }}
     >
       <ValueField draft={draft} />
       <p class="muted">
@@ -64,6 +69,15 @@ export function EditKey({ name, value, modRevision }: EditKeyProps) {
 
 function readValue({ value = '', isValueHex }: Readonly<Record<string, string>>, draft: Draft) {
   return isValueHex ? { value, isValueHex: true } : { value: draft.restore(value) }
+}
+
+function findJsonError(text: string): string | undefined {
+  try {
+    JSON.parse(text)
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
 }
 
 function ValueField({ draft }: { draft: Draft }) {

@@ -21,7 +21,7 @@ export function LockView({ name, isLeader }: { name: string; isLeader: boolean }
   const state = isLeader ? ['no leader', 'has a leader'] : ['free', 'held']
   return (
     <View
-      title={held?.name ?? name.replace(/^\.\//, '')}
+      title={result.data?.name ?? name.replace(/^\.\//, '')}
       parent={{ view: 'locks', title: 'Locks and leaders' }}
       badges={result.data && <Badge tone={held ? 'info' : 'plain'}>{state[held ? 1 : 0]}</Badge>}
       command={{ words: [isLeader ? 'leaders' : 'locks'], names: [name] }}

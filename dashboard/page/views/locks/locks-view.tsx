@@ -93,9 +93,15 @@ function Released() {
         {(locks) => (
           <Table
             rows={locks}
-            toKey={({ name }) => name}
+            toKey={({ path }) => path}
             columns={{
-              Name: ({ name }) => <NameLink text={name} view="locks" params={{ name }} />,
+              Name: (lock) => (
+                <NameLink
+                  text={lock.name}
+                  view="locks"
+                  params={{ name: toExactName(lock, locks) }}
+                />
+              ),
               Released: ({ atMs }) => <When ms={atMs} />,
               '#Revision': ({ revision }) => revision,
             }}

@@ -7,6 +7,7 @@ import { Pager, Table } from '../../components/table.js'
 import { useQuery } from '../../state/live-query.js'
 import { linkWith } from '../../state/route.js'
 import { abbreviate, formatNumber } from '../../text/format.js'
+import { showChosenError } from './dead-letters.js'
 
 /** The card. */
 export function DeadErrors({ path }: { path: string }) {
@@ -22,7 +23,10 @@ export function DeadErrors({ path }: { path: string }) {
               columns={{
                 Error: ({ error, pattern, example }) => (
                   <>
-                    <a href={linkWith({ pattern, dead: undefined, deadFilter: undefined })}>
+                    <a
+                      href={linkWith({ pattern, dead: undefined, deadFilter: undefined })}
+                      onClick={showChosenError}
+                    >
                       <Name text={abbreviate(error) || 'unknown'} />
                     </a>
                     {example !== error && (
@@ -36,7 +40,7 @@ export function DeadErrors({ path }: { path: string }) {
                 '#Dead letters': ({ count }) => formatNumber(count),
               }}
             />
-            <Pager page={page} param="errors" />
+            <Pager page={page} isEmpty={page.items.length === 0} param="errors" />
           </>
         )}
       </Loaded>

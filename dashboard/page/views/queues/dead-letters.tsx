@@ -1,6 +1,7 @@
 /** The dead letters of a queue: items whose last attempt failed. */
 
 import { useSignal } from '@preact/signals'
+import { useEffect } from 'preact/hooks'
 import { Action } from '../../components/action.js'
 import { Details, FailureReport } from '../../components/failure.js'
 import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
@@ -16,6 +17,13 @@ import { IdCell, ValueCell, ValueSection } from './item-value.js'
 
 type DeadLetter = Data<'deadLetters'>['items'][number]
 
+const CHOSEN_ERROR = 'chosen-error'
+
+/** Scrolls to the letters of the error that the address names. */
+export function showChosenError(): void {
+  document.getElementById(CHOSEN_ERROR)?.scrollIntoView({ block: 'center' })
+}
+
 /** The card. */
 export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
   const { path } = queue
@@ -27,6 +35,7 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
   const open = (letter?: DeadLetter) => {
     opened.value = letter
   }
+  useEffect(showChosenError, [pattern, result.data === undefined])
   return (
     <Card
       title="Dead letters"
@@ -38,10 +47,23 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
       }
     >
       {pattern !== undefined && (
-        <div class="padded row">
+        <div class="padded row" id={CHOSEN_ERROR}>
           <span class="muted">
             Only <Name text={abbreviate(pattern) || 'unknown errors'} />
           </span>
+          {!getListParams('dead').filter && (
+            <Action
+              label="Requeue these"
+              action="requeueDeadLetters"
+              params={{ path, pattern }}
+              question={`Requeue the dead letters with this error in the queue '${queue.name}'?`}
+            >
+              <p>
+                <Name text={abbreviate(pattern) || 'Unknown errors'} />
+              </p>
+              <p>This includes those on other pages. Their attempts start again.</p>
+            </Action>
+          )}
           <a class="button" href={linkWith({ pattern: undefined, dead: undefined })}>
             Show all errors
           </a>
@@ -70,7 +92,7 @@ export function DeadLetters({ queue }: { queue: Data<'queue'> }) {
                 ),
               }}
             />
-            <Pager page={page} param="dead" />
+            <Pager page={page} isEmpty={page.items.length === 0} param="dead" />
           </>
         )}
       </Loaded>

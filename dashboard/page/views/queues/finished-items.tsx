@@ -6,7 +6,7 @@ import { Card, Loaded } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import { useQuery } from '../../state/live-query.js'
 import { abbreviate } from '../../text/format.js'
-import { ItemState } from './item-parts.js'
+import { ItemActions, ItemState } from './item-parts.js'
 import { IdCell, ValueCell } from './item-value.js'
 
 /** The card. */
@@ -33,9 +33,10 @@ export function FinishedItems({ path }: { path: string }) {
                   </code>
                 ),
                 '#Attempts': ({ attempts }) => attempts,
+                _Actions: (item) => <ItemActions {...item} path={path} />,
               }}
             />
-            <Pager page={page} param="done" />
+            <Pager page={page} isEmpty={page.items.length === 0} param="done" />
           </>
         )}
       </Loaded>

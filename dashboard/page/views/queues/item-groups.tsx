@@ -34,7 +34,7 @@ export function ItemGroups({ path }: { path: string }) {
                 '#Active': ({ active }) => formatNumber(active),
               }}
             />
-            <Pager page={page} param="groups" />
+            <Pager page={page} isEmpty={page.items.length === 0} param="groups" />
           </>
         )}
       </Loaded>

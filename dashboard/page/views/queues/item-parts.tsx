@@ -68,7 +68,21 @@ export function ItemSections(item: Item) {
 /** The buttons that suit the state. */
 export function ItemActions({ path, id, state }: Pick<Item, 'id' | 'state'> & { path: string }) {
   const [params, names] = [{ path, id }, [`./${path}`, id]]
-  if (state === 'done' || state === 'cancelled') return null
+  if (state === 'done' || state === 'cancelled')
+    return (
+      <Action
+        label="Delete"
+        action="deleteItem"
+        params={{ ...params, isFinished: true }}
+        question={`Delete the finished item '${id}'?`}
+        isDestructive
+      >
+        <p>
+          Its value and its result are deleted. Its id still counts as a duplicate for as long as
+          before.
+        </p>
+      </Action>
+    )
   if (state === 'inflight')
     return (
       <Action

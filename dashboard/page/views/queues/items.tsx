@@ -65,7 +65,7 @@ export function Items({ queue }: { queue: Data<'queue'> }) {
                 ),
               }}
             />
-            <Pager page={page} />
+            <Pager page={page} isEmpty={page.items.length === 0} />
           </>
         )}
       </Loaded>

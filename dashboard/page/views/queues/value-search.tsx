@@ -1,11 +1,12 @@
 /** Searches the values of a queue's items in every state. The visitor asks for each step. */
 
-import { useSignal } from '@preact/signals'
+import { type Signal, useSignal } from '@preact/signals'
+import { useLayoutEffect } from 'preact/hooks'
 import { Name } from '../../components/inline.js'
 import { Card, Empty, Loaded } from '../../components/layout.js'
 import { Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
-import { useQuery } from '../../state/live-query.js'
+import { actionCount, useQuery } from '../../state/live-query.js'
 import { linkWith, past, toSearch } from '../../state/route.js'
 import { formatBytes, formatNumber } from '../../text/format.js'
 import { StateBadge } from './item-parts.js'
@@ -36,22 +37,30 @@ export function ValueSearch(props: SearchProps) {
   )
   return (
     <Card title="Matching values" aside={aside}>
-      <Steps key={toSearch({ ...props, ...past.value, round: round.value })} {...props} />
+      <Search key={toSearch({ ...props, ...past.value, round: round.value })} {...props} />
     </Card>
   )
 }
 
-function Steps(props: SearchProps) {
-  const earlier = useSignal<Progress | undefined>(undefined)
-  const { next: after, revision } = earlier.value ?? {}
+/** All steps read one revision, so an action makes the search repeat its steps at a newer one. */
+function Search(props: SearchProps) {
+  return <Steps key={actionCount.value} wanted={useSignal(1)} {...props} />
+}
+
+function Steps({ wanted, ...props }: SearchProps & { wanted: Signal<number> }) {
+  const earlier = useSignal<{ count: number; progress?: Progress }>({ count: 0 })
+  const { count, progress } = earlier.value
+  const { next: after, revision } = progress ?? {}
   const result = useQuery('itemsContaining', { ...props, after, revision }, { isOnce: true })
+  const isDue = count + 1 < wanted.value
+  useLayoutEffect(() => {
+    if (isDue && result.data?.next)
+      earlier.value = { count: count + 1, progress: addStep(progress, result.data) }
+  }, [isDue, result.data])
   return (
     <Loaded result={result}>
       {(step) => {
-        const all = addStep(earlier.value, step)
-        const resume = () => {
-          earlier.value = all
-        }
+        const all = addStep(progress, step)
         return (
           <>
             <Table
@@ -79,7 +88,7 @@ function Steps(props: SearchProps) {
                   ` The last ${MATCHES_MAX} matches are shown.`}
               </span>
               {all.next && (
-                <button type="button" class="button" onClick={resume}>
+                <button type="button" class="button" onClick={() => wanted.value++}>
                   Search further
                 </button>
               )}

@@ -1,0 +1,150 @@
+/** In Chromium: links, the search and dialogs lead to what the visitor meant, as it is now. */
+
+import { expect, test } from '@jest/globals'
+import { Coordinator, Queue } from '../../recipes/index.js'
+import { cleanups } from '../support/cleanups.js'
+import { confirm, findDefects, findRow } from '../support/dashboard/browser.js'
+import { sampleCases } from '../support/depth.js'
+import { waitFor } from '../support/processes/process-cluster.js'
+import { press } from './looks.js'
+import { describeShop, type ShopBed } from './use-shop.js'
+
+const PHONE = { viewport: { width: 390, height: 800 } }
+
+function declare({ shop, open }: ShopBed): void {
+  const join = (instance: string, service = 'test') => {
+    const app = new Coordinator({ service, instance, client: shop().client })
+    cleanups.push(() => app.close({ timeoutMs: 100 }))
+    return app
+  }
+  const createQueue = (name: string) => {
+    const options = { attemptsMax: 1, keep: { done: {} } }
+    const queue = new Queue<string>(shop().client, `conclave/queues/${name}`, options)
+    cleanups.push(() => queue.close({ drainMs: 0 }))
+    return queue
+  }
+  /** The value of each letter is its error. */
+  const addDeadLetters = async (name: string, errors: string[]) => {
+    const queue = createQueue(name)
+    await queue.enqueueMany(errors.map((value, i) => ({ id: `item-${100 + i}`, value })))
+    const consumer = queue.consume(({ value }) => Promise.reject(new Error(value)))
+    await waitFor('dead letters', async () => (await queue.dead.count()) === errors.length)
+    await consumer.close()
+    return queue
+  }
+
+  test('a released read-write lock has one row, which leads to its new holder', async () => {
+    const name = 'eu/bob@example.com'
+    const first = join('test-1').rwLock(name)
+    await first.read.using(() => {})
+    const held = await first.write.acquire()
+    const waiting = join('test-2').rwLock(name).read.acquire()
+    await waitFor('a waiter', async () => (await shop().inspector.lock(name)).waiting === 1)
+    await held.release()
+    await waiting
+    const page = await open('locks')
+    await findRow(page, 'Recently released', name).getByRole('link').click()
+    await findRow(page, 'Holder and waiters', 'test-2', 'holding').waitFor()
+  })
+
+  test('the short name of a released lock shows its earlier holders', async () => {
+    const app = join('test-1', 'gone')
+    await app.lock('eu/50%, off', () => {})
+    await app.lock(['order', 7], () => {})
+    await app.rwLock('prices').write.using(() => {})
+    await app.semaphore('uploads', { limit: 1 }).using(() => {})
+    const page = await open('locks?name=unknown')
+    await page.getByText("Found no lock 'unknown'").waitFor()
+    for (const name of ['eu/50%, off', 'order,7', 'prices', 'uploads@semaphore']) {
+      await page.goto(`${shop().dashboard.url}#/locks?name=${encodeURIComponent(name)}`)
+      await page.getByRole('heading', { name: `gone/${name}` }).waitFor()
+      await findRow(page, 'Earlier holders', 'test-1').waitFor()
+    }
+  })
+
+  test('the search waits for its names, finds one among 250, and closes on a phone', async () => {
+    const names = [...Array.from({ length: 249 }, (_, i) => `bulk-mail-${i}`), 'mail']
+    await Promise.all(names.map((name) => createQueue(name).enqueue('')))
+    const page = await open('cluster', PHONE)
+    const pressed = Promise.withResolvers<void>()
+    await page.route(/api\/names/, (route) => pressed.promise.then(() => route.continue()))
+    await page.getByRole('heading', { name: 'Members' }).waitFor()
+    await page.keyboard.press('/')
+    await page.getByRole('combobox', { name: 'Search' }).fill('mail')
+    await page.keyboard.press('Enter')
+    await page.getByText('Searching…').waitFor()
+    expect(await findDefects(page)).toEqual([])
+    pressed.resolve()
+    await page.getByRole('heading', { name: 'mail', exact: true }).waitFor()
+
+    await page.getByRole('button', { name: /^Search/ }).click()
+    await page.getByRole('combobox', { name: 'Search' }).fill('mail-24')
+    await page.getByRole('option', { name: 'bulk-mail-248' }).waitFor()
+    await confirm(page, 'Close')
+  })
+
+  test('the editor asks before it saves broken JSON, and before Escape drops a draft', async () => {
+    const { kv } = shop().client
+    await kv.put('limits', '{"max":1}')
+    const page = await open('keys?name=limits')
+    await press(page, 'Edit')
+    await page.keyboard.press('Escape')
+    await page.getByRole('dialog').waitFor({ state: 'detached' })
+    await press(page, 'Edit')
+    await page.locator('textarea').fill('{"max":')
+    for (let i = 0; i < 3; i++) await page.keyboard.press('Escape')
+    await page.getByText('Discard your changes?').waitFor()
+    await press(page, 'Save')
+    await page.getByText('The value was JSON, and no longer is').waitFor()
+    expect((await kv.get('limits'))?.text()).toBe('{"max":1}')
+    await confirm(page, 'Save anyway')
+    await press(page, 'Edit')
+    await page.locator('textarea').fill('draft')
+    await page.keyboard.press('Escape')
+    await confirm(page, 'Discard')
+    expect((await kv.get('limits'))?.text()).toBe('{"max":')
+  })
+
+  test('a requeue shows on the last page of letters, and in all steps of a search', async () => {
+    await addDeadLetters('bounces', Array(21).fill('bounced'))
+    const page = await open('queues?name=bounces&search=bounced')
+    await press(page, 'Search further')
+    await findRow(page, 'Matching values', 'dead').nth(20).waitFor()
+    const letters = page.getByRole('region', { name: 'Dead letters' })
+    await letters.getByRole('link', { name: 'Next page' }).click()
+    await press(findRow(page, 'Dead letters', 'item-120'), 'Requeue')
+    await findRow(page, 'Dead letters', 'item-100').waitFor()
+    await press(page, 'Requeue all')
+    await confirm(page, 'Requeue all')
+    await findRow(page, 'Matching values', 'ready').nth(20).waitFor()
+  })
+
+  test('a frequent error brings its letters into view, and requeues only those', async () => {
+    const queue = await addDeadLetters('sms', ['refused', ...Array(22).fill('timeout')])
+    const page = await open('queues?name=sms', { viewport: { width: 1280, height: 500 } })
+    await findRow(page, 'Most frequent errors', 'timeout').getByRole('link').click()
+    await waitFor('a letter in view', () =>
+      page.evaluate<boolean>(`(() => {
+        const row = document.querySelector('[aria-label="Dead letters"] tbody tr')
+        return row?.innerText.includes('timeout') && row.getBoundingClientRect().bottom < innerHeight
+      })()`),
+    )
+    await press(page, 'Requeue these')
+    await confirm(page, 'Requeue these')
+    expect(await queue.dead.list()).toMatchObject([{ value: 'refused' }])
+  })
+
+  test('deletes a finished item', async () => {
+    const queue = createQueue('sent')
+    await queue.enqueue('a', { id: 'first' })
+    await (await queue.receive()).ack()
+    const page = await open('queues?name=sent&id=first')
+    await press(page.getByRole('region', { name: 'Item', exact: true }), 'Delete')
+    await confirm(page, 'Delete')
+    await page.getByText("Found no item 'first'").waitFor()
+    expect((await shop().inspector.finishedItems('sent')).items).toEqual([])
+  })
+}
+
+for (const server of sampleCases(['conclave', 'etcd'], 1))
+  describeShop(`on ${server}`, { hasWorkers: false, isEtcd: server === 'etcd' }, declare)
