@@ -8,10 +8,10 @@ import { runCommand } from '../../cli/run-command.js'
 import type { Client } from '../../client/index.js'
 import { Coordinator, Cron, Inspector, type RunRecord } from '../../recipes/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
-import { call } from '../dashboard/call.js'
-import { type ServedDashboard, serveDashboard } from '../dashboard/serve.js'
 import { connectPatiently } from '../support/client/patient.js'
 import { byDepth } from '../support/depth.js'
+import { call } from './call.js'
+import { type ServedDashboard, serveDashboard } from './serve.js'
 import '../support/fast-check.js'
 
 const PIECES = ['a', 'eu', '/', '@', '%', ',', ' ', '%2F', '%25', 'ü', '名', '😀']
