@@ -71,7 +71,8 @@ async function listCandidates(
   if (isAfterDashes && command.usage().includes('command...')) return 'files'
   const values = await list(findArgumentKind(command, position.argumentCount), current)
   if (command.name() === 'locks' && position.argumentCount === 0) return ['release', ...values]
-  if (command.name() === 'services' && position.argumentCount === 0) return ['export', ...values]
+  if (command.name() === 'services' && position.argumentCount === 0)
+    return ['export', 'forget', ...values]
   // Before `--`, the command would read a key such as `--prefix` as a flag.
   return values === 'files' || isAfterDashes ? values : values.filter((one) => !one.startsWith('-'))
 }

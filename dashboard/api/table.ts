@@ -26,6 +26,7 @@ export const QUERIES = {
 
 /** Calls that change the cluster. Each returns a sentence that says what it did. */
 export const ACTIONS = {
+  ...services.actions,
   ...locks.actions,
   ...cron.actions,
   ...queues.actions,

@@ -17,10 +17,13 @@ const never = () => new Promise<never>(() => {})
 /** Jobs, their records and the receipts of enqueues outlive an instance. */
 const heldKeys = async () =>
   (await sim.keys()).filter(
-    (key) => !/\/(jobs|states|history|seen|v2\/ready|live\/item|value)\//.test(key),
+    (key) =>
+      !/\/(jobs|states|history|seen|v2\/ready|live\/item|value)\/|@service\/(address|closed)/.test(
+        key,
+      ),
   )
 
-test('holds everything on one lease but its registration and its role in a queue, and leaves no key', async () => {
+test('holds everything on one lease but its registration and its role in a queue, and leaves only its job and service', async () => {
   const { app } = sim.createInstance('a', { version: '1.2' })
   const registration = await sim.settle(app.register(ADDRESS))
   app.lead('reconciler', () => {})
@@ -35,13 +38,18 @@ test('holds everything on one lease but its registration and its role in a queue
     ['conclave/cron/orders/members/a', true],
     [`conclave/leaders/orders/reconciler/${id}`, true],
     [`conclave/locks/orders/order,7/${id}`, true],
+    ['conclave/once/orders/@service/instance/a', true],
     ['conclave/queues/mails/control/dispatcher', false],
     [expect.stringContaining('conclave/queues/mails/status/worker/'), true],
     ['conclave/services/orders/a', false],
   ])
   expect(registration.instance).toMatchObject({ id: 'a', version: '1.2', protocol: 'http' })
   await sim.settle(Promise.all([app.close(), app.close(), lock.release()]))
-  expect(await sim.keys()).toEqual(['conclave/cron/orders/jobs/invoices'])
+  expect(await sim.keys()).toEqual([
+    'conclave/cron/orders/jobs/invoices',
+    'conclave/once/orders/@service/address/orders',
+    'conclave/once/orders/@service/closed',
+  ])
   expect([app.client.closed, sim.logged]).toEqual([false, []])
   expect((await sim.failure(app.lock('x'))).code).toBe('closed')
   expect((await sim.failure(app.register(ADDRESS))).code).toBe('closed')
@@ -87,7 +95,10 @@ test('closing a selector or a queue ends only that one', async () => {
   app.queue('q').consume(() => {})
   await sim.run(100)
   await sim.settle(Promise.all([selector.close(), app.queue('q').close(), cron.close()]))
-  expect([lock.held, await heldKeys()]).toEqual([true, [lock.key]])
+  expect([lock.held, await heldKeys()]).toEqual([
+    true,
+    [lock.key, 'conclave/once/orders/@service/instance/a'],
+  ])
   await sim.settle(app.queue('q').enqueue(1))
   const again = app.lead('y', () => {})
   await sim.until('leading again', () => again.leads)

@@ -15,6 +15,7 @@
  *     <prefix>/locks/<scope>/<name>@once/…      mutex of `once`
  *     <prefix>/once/<service>/@losses/…         lost work; see loss-record.ts
  *     <prefix>/once/<service>/@problems/…       work that has stopped; see problem-record.ts
+ *     <prefix>/once/<service>/@service/…        the service and its instances; see service-record.ts
  *
  * `<scope>` is a service or `@shared`. `<name>` is one segment, so no name lies under another.
  */

@@ -80,6 +80,8 @@ export class Owner implements CallbackOwner {
   closesAtMs = Number.POSITIVE_INFINITY
   /** The program may then still be starting, and cannot know that it should not. */
   isClosingOnSignal = false
+  /** Called when the coordinator schedules, leads or consumes. */
+  onWork: (recipe: 'cron' | 'leaders' | 'queues') => void = () => {}
   readonly #parts = new Set<Part>()
   readonly #named = new Map<string, Part>()
 

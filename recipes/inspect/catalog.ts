@@ -44,6 +44,8 @@ export interface CatalogSpec {
   readonly recognizeScoped?: Recognize
   /** Lists the paths `<folder>/<service>` for a short name. Default: those that have keys. */
   readonly listScopes?: () => Promise<string[]>
+  /** Yields the paths in `folder`. Default: those that have keys there. */
+  readonly searchOwn?: (after: string | undefined) => AsyncIterable<string>
   /** Yields the paths of those that are not in `folder`. */
   readonly searchOthers: (after: string | undefined) => AsyncIterable<string>
   readonly exists: (path: string) => Promise<boolean>
@@ -91,7 +93,8 @@ export class Catalog {
     const root = this.#root
     const isPast = after !== undefined && !this.isCoordinated(after)
     const recognize = this.#spec.recognizeScoped ?? recognizeChild(root)
-    if (!isPast) yield* searchPaths(this.#reader, root, recognize, after)
+    if (!isPast)
+      yield* this.#spec.searchOwn?.(after) ?? searchPaths(this.#reader, root, recognize, after)
     yield* this.#spec.searchOthers(isPast ? after : undefined)
   }
 

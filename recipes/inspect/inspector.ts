@@ -19,6 +19,7 @@ import type { QueueKeys } from '../queue/store/keys.js'
 import type { Listed, Slice } from './catalog.js'
 import { listElections, readElection } from './elections.js'
 import { JobReader } from './jobs.js'
+import { forgetService } from './known-services.js'
 import { LockReader } from './locks.js'
 import { listDead, listDeadErrors } from './queue/dead.js'
 import { listFinished, readDetails } from './queue/details.js'
@@ -161,12 +162,24 @@ export class Inspector {
     return readElection(this.#read(name, options), name)
   }
 
-  /** Lists the services that have instances. */
+  /** Lists the services. That of a Coordinator stays after its last instance, until {@link forgetService}. */
   services(options: InspectListOptions = {}): Promise<InspectorPage<ServiceSummary>> {
     return this.#list(options, (reader, slice) => new ServiceReader(reader).list(slice))
   }
 
-  /** Lists the instances of a service, by id. */
+  /**
+   * Removes a service without instances from the lists and from `conclave doctor`, until an instance
+   * starts again. Its jobs, queues and other keys stay. Of a service that still runs, it forgets only
+   * the names in `unserved`.
+   *
+   * @throws {ConclaveError} `failed-precondition`: it runs, and has no such name; `not-found`,
+   *   `permission-denied`, ….
+   */
+  async forgetService(name: string, options: RequestOptions = {}): Promise<void> {
+    return forgetService(this.#read(name, options, REQUEST_NAMES), name)
+  }
+
+  /** Lists the registered instances of a service, by id. A service without any is `not-found`. */
   async instances(
     service: string,
     options: InspectListOptions = {},

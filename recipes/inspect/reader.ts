@@ -56,6 +56,8 @@ export class Reader {
   /** The highest revision that a response has shown. */
   latestRevision = 0
   isPartial = false
+  /** Number of requests that the user was not allowed to make. */
+  refusals = 0
   readonly #atMs: number | undefined
   #readable: Promise<Span[]> | undefined
 
@@ -193,6 +195,7 @@ export class Reader {
     } catch (error) {
       if (!hasCode(error, 'permission-denied')) throw error
       this.isPartial = true
+      this.refusals++
       return undefined
     }
   }

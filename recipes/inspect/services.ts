@@ -1,17 +1,15 @@
-/** Reads the services of registries, and their instances. */
+/** Reads the services that are registered or known, and their instances. */
 
 import type { KeyValue } from '../../client/index.js'
 import { hasCode } from '../core/errors.js'
 import type { Instance } from '../registry/instance.js'
 import { readInstance } from '../registry/instance-format.js'
 import { Catalog, countRowsToRead, type Listed, type Slice, toFiltered } from './catalog.js'
-import { toSpan } from './key-spans.js'
+import { toPosition, toSpan } from './key-spans.js'
+import { INSTANCES, readKnownServices, searchKnownNames } from './known-services.js'
 import type { Read, Reader } from './reader.js'
-import { createValueTest, type Recognize, searchPaths } from './search.js'
+import { createValueTest, type Recognize, recognizeChild, searchPaths } from './search.js'
 import type { InstanceSummary, ServiceSummary } from './summaries.js'
-
-/** Upper bound on the instances of one service whose status and version are counted. */
-const INSTANCES_MAX = 10_000
 
 /** The services. */
 export class ServiceReader {
@@ -29,6 +27,7 @@ export class ServiceReader {
     this.#catalog = new Catalog(reader, {
       noun: 'service',
       folder: 'services',
+      searchOwn: (after) => searchOwn(reader, after),
       searchOthers: (after) => searchPaths(reader, undefined, recognize, after),
       exists: async (path) =>
         (await reader.scan(toSpan(`${path}/`), 4)).some(
@@ -39,24 +38,39 @@ export class ServiceReader {
 
   async list(slice: Slice): Promise<Listed<ServiceSummary>> {
     const { items: paths, next } = await this.#catalog.list(slice)
-    const reads = paths.map((path): Read => [{ prefix: `${path}/` }, { limit: INSTANCES_MAX }])
-    const items = (await this.#reader.readMany(reads)).map(({ kvs, count }, i) => {
+    return { items: await this.#summarize(paths), next }
+  }
+
+  /** Leaves out the paths that have no instance, and are not known. */
+  async #summarize(paths: readonly string[]): Promise<ServiceSummary[]> {
+    const [reader, catalog] = [this.#reader, this.#catalog]
+    const names = paths
+      .filter((path) => catalog.isCoordinated(path))
+      .map((one) => catalog.toName(one))
+    const all = new Map((await readKnownServices(reader, names)).map((one) => [one.name, one]))
+    const reads = paths.map((path): Read => [{ prefix: `${path}/` }, INSTANCES])
+    return (await reader.readMany(reads)).flatMap(({ kvs, count }, i) => {
       const path = paths[i]!
+      const name = catalog.toName(path)
+      const known = catalog.isCoordinated(path) ? all.get(name) : undefined
       const instances = kvs.flatMap((kv) => parse(path, kv))
-      const counts = new Map<string, number>()
-      for (const { version } of instances) counts.set(version, (counts.get(version) ?? 0) + 1)
-      if (count > kvs.length) this.#reader.isPartial = true
+      if (count > kvs.length) reader.isPartial = true
+      if (instances.length === 0 && known === undefined) return []
+      const { workers = [], unserved = [], ended } = known ?? {}
+      const byVersion = Map.groupBy([...instances, ...workers], ({ version }) => version)
       return {
-        name: this.#catalog.toName(path),
+        name,
         path,
         instances: instances.length,
         up: instances.filter(({ status }) => status === 'up').length,
-        versions: [...counts.keys()]
+        workers: workers.length,
+        versions: [...byVersion.keys()]
           .sort()
-          .map((version) => ({ version, instances: counts.get(version)! })),
+          .map((version) => ({ version, instances: byVersion.get(version)!.length })),
+        unserved,
+        ...(ended && { ended }),
       }
     })
-    return { items: items.filter(({ instances }) => instances > 0), next }
   }
 
   async listInstances(service: string, slice: Slice): Promise<Listed<InstanceSummary>> {
@@ -70,6 +84,23 @@ export class ServiceReader {
     )
     return { items, next }
   }
+}
+
+/** Yields the paths of the registered and the known services of Coordinators, in the order of keys. */
+async function* searchOwn(reader: Reader, after: string | undefined): AsyncGenerator<string> {
+  const root = `${reader.coordinatorKeys.services}/`
+  const registered = searchPaths(reader, root, recognizeChild(root), after)
+  let { value: next } = await registered.next()
+  for await (const name of searchKnownNames(reader, after?.slice(root.length))) {
+    const path = root + name
+    while (next !== undefined && toPosition(`${next}/`) <= toPosition(`${path}/`)) {
+      if (next !== path) yield next
+      next = (await registered.next()).value
+    }
+    yield path
+  }
+  if (next !== undefined) yield next
+  yield* registered
 }
 
 function toParent(key: string): string {

@@ -68,15 +68,21 @@ export interface FailingWork {
   readonly atMs: number
 }
 
-/** A registered service. */
+/** A service that is registered, or that a Coordinator has recorded. */
 export interface ServiceSummary {
   readonly name: string
   /** Prefix of its keys, without the last `/`. */
   readonly path: string
+  /** Number of registered instances, and of those with the status `up`. */
   readonly instances: number
-  /** Number of instances with the status `up`. */
   readonly up: number
-  /** Number of instances of each version. An instance without one has an empty version. */
+  /** Number of instances that lead, schedule or consume, and are not registered. */
+  readonly workers: number
+  /** The names under which it has registered, and under which no instance is registered now. */
+  readonly unserved: readonly string[]
+  /** Set if it has neither instances nor workers: how the last one ended. */
+  readonly ended?: 'closed' | 'died'
+  /** Number of instances and workers of each version. One without a version has an empty one. */
   readonly versions: readonly { readonly version: string; readonly instances: number }[]
 }
 

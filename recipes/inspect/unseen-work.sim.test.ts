@@ -64,7 +64,7 @@ describe('an election', () => {
     await sim.run(5_000)
     if (end === 'dies') sim.kill(worker)
     await (end === 'dies' ? sim.run(62_000) : sim.settle(app.close()))
-    expect(await doctor()).toEqual([])
+    expect(await doctor()).toEqual(end === 'dies' ? [expect.stringContaining('no instances')] : [])
   })
 
   test('whose former leader does not stop shows, and one that a plain key blocks', async () => {

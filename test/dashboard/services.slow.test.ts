@@ -9,24 +9,35 @@ import { waitFor } from '../support/processes/process-cluster.js'
 import { describeShop, describeShops } from './use-shop.js'
 
 describeShops('services and overview', ({ shop, open }) => {
-  test('shows and counts a worker without a port, until it closes', async () => {
+  test('shows a worker with its queues and items, and its service until that is forgotten', async () => {
     const page = await open('overview')
     const countUp = async () =>
       Number(/Instances up\s+(\d+)/i.exec(await page.locator('main').innerText())?.[1])
     await waitFor('the count', async () => (await countUp()) > 0)
     const before = await countUp()
-    const app = new Coordinator({ service: 'mailer', instance: MARKUP, client: shop().client })
-    cleanups.push(() => app.close())
-    app.queue('newsletters').consume(() => {})
-    const row = findRow(page, 'Unregistered instances', 'mailer', MARKUP, 'queues')
-    await row.waitFor()
+    const { client } = shop()
+    const app = new Coordinator({ service: 'mailer', instance: MARKUP, version: '7.1', client })
+    const sent = Promise.withResolvers<void>()
+    cleanups.push(() => app.close(), sent.resolve)
+    const queue = app.queue('news/letters')
+    queue.consume(() => sent.promise)
+    await queue.enqueue(1, { id: 'may' })
+    const service = findRow(page, 'Services', 'mailer', '1 worker', '7.1')
+    await service.waitFor()
     expect(await countUp()).toBe(before + 1)
-    await row.getByRole('link').click()
-    await page.getByText('No instance is registered').waitFor()
+    await service.getByRole('link').click()
+    const row = findRow(page, 'Workers', MARKUP, '7.1', 'consumes news/letters', 'handles may')
     await row.waitFor()
     expect(await findDefects(page)).toEqual([])
+    await row.getByRole('link', { name: 'may' }).click()
+    await page.waitForURL(/queues.*id=may/)
+    await page.goBack()
+    sent.resolve()
     await app.close()
-    await row.waitFor({ state: 'detached' })
+    await page.getByText('The last one closed in order.').waitFor()
+    await page.getByRole('button', { name: 'Forget' }).click()
+    await page.getByRole('dialog').getByRole('button', { name: 'Forget', exact: true }).click()
+    await page.getByText('The time slider shows earlier ones.').waitFor()
   })
 
   test('shows what each instance holds, leads and runs, as text', async () => {

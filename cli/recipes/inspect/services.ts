@@ -7,10 +7,11 @@ import {
   hostPort,
   type InspectListOptions,
   type InstanceSummary,
-  listUnregistered,
+  listWorkers,
   Reader,
+  readKnownServices,
   type ServiceSummary,
-  type UnregisteredInstance,
+  type Worker,
 } from '../../../recipes/internal.js'
 import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
 import { type ExportFlags, hasExportTarget } from '../registry/commands.js'
@@ -18,12 +19,15 @@ import type { Columns, InspectFlags, Inspection, View } from './inspection.js'
 import { shorten } from './text.js'
 
 const TARGET_FLAGS = '--coredns, --traefik and --prometheus'
+const FORGET_HINT = 'To remove a service without instances, run: conclave services forget <service>'
 
 const SERVICES: Columns<ServiceSummary> = {
   SERVICE: ({ name }) => name,
   UP: ({ up, instances }) => `${up}/${instances}`,
   VERSIONS: ({ versions }) =>
     versions.map(({ version, instances }) => `${version || 'none'} (${instances})`).join(', '),
+  WORKERS: ({ workers }) => workers || undefined,
+  'LAST INSTANCE': ({ ended }) => ended,
 }
 
 const INSTANCES: Columns<InstanceSummary> = {
@@ -41,9 +45,10 @@ const INSTANCES: Columns<InstanceSummary> = {
     ),
 }
 
-const UNREGISTERED: Columns<UnregisteredInstance> = {
+const UNREGISTERED: Columns<Worker> = {
   SERVICE: ({ service }) => service,
   UNREGISTERED: ({ id }) => id,
+  VERSION: ({ version }) => version,
   RECIPES: ({ recipes }) => recipes.join(', '),
 }
 
@@ -51,12 +56,13 @@ const UNREGISTERED: Columns<UnregisteredInstance> = {
 const UNREGISTERED_ROWS = 100
 
 /**
- * Lists the services, or the instances of one. With a flag that names a format, `export` runs the
- * exporter; without one, it is the name of a service like any other.
+ * Lists the services or the instances of one, or forgets one. With a flag that names a format,
+ * `export` runs the exporter; without one, it is the name of a service like any other.
  */
 export async function services(inspection: Inspection): Promise<void> {
   const { inspector, context } = inspection
   const flags = inspection.flags as InspectFlags & ExportFlags
+  if (inspection.args.length === 2 && inspection.args[0] === 'forget') return forget(inspection)
   const name = inspection.findName()
   if (hasExportTarget(flags)) {
     const { at, rev, watch, filter, after } = flags
@@ -79,14 +85,17 @@ export async function services(inspection: Inspection): Promise<void> {
     const addUnregistered = await readUnregistered(inspection, name, page)
     if (name === undefined) {
       const listed = await inspector.services(page)
-      const view = inspection.toView(listed, 'services', SERVICES)
+      const table = inspection.toView(listed, 'services', SERVICES)
+      const hints = listed.items.some(({ ended }) => ended) ? [FORGET_HINT] : []
+      const view = { ...table, notes: [...(table.notes ?? []), ...hints] }
       return addUnregistered?.(listed.items.length > 0 ? view : { ...view, lines: [] }) ?? view
     }
     try {
       const view = inspection.toView(await listInstances(name, page), 'instances', INSTANCES)
       return addUnregistered?.(view) ?? view
     } catch (error) {
-      if (addUnregistered === undefined || !hasCode(error, 'not-found')) throw error
+      if (!hasCode(error, 'not-found')) throw error
+      if (addUnregistered === undefined) throw (await explainEnd(inspection, name, page)) ?? error
       const message = `No instance of '${name}' is registered, so discovery offers none`
       notFound = new ConclaveError('not-found', message)
       return addUnregistered({ data: { items: [] }, lines: [] })
@@ -96,19 +105,40 @@ export async function services(inspection: Inspection): Promise<void> {
   if (notFound !== undefined && !flags.watch) throw notFound
 }
 
-/** Returns a function that adds them to the first page of a list. Undefined if there are none. */
+async function forget(inspection: Inspection): Promise<void> {
+  const [name, flags] = [inspection.args[1]!, inspection.flags as InspectFlags & ExportFlags]
+  if (flags.at !== undefined || flags.rev || flags.watch || hasExportTarget(flags))
+    throw badArguments(
+      "'services forget' takes none of --at, --rev, --watch and the flags of export",
+    )
+  await inspection.inspector.forgetService(name)
+  inspection.report({ name }, `Forgot the missing instances of '${name}'.`)
+}
+
+/** Returns the error for a known service without instances. */
+async function explainEnd(inspection: Inspection, name: string, page: InspectListOptions) {
+  const [known] = await readKnownServices(createReader(inspection, page.revision), [name])
+  if (known?.ended === undefined) return undefined
+  const message = `The service '${name}' has no instances: the last one ${known.ended}. ${FORGET_HINT}`
+  return new ConclaveError('not-found', message)
+}
+
+function createReader({ inspector }: Inspection, revision: number | undefined): Reader {
+  return new Reader(inspector.client, inspector.prefix, { revision })
+}
+
+/** Returns a function that adds the workers to the first page of a list. Undefined if there are none. */
 async function readUnregistered(
   inspection: Inspection,
   service: string | undefined,
   { revision, after, filter, limit = UNREGISTERED_ROWS }: InspectListOptions,
 ): Promise<((view: View) => View) | undefined> {
   if (after !== undefined) return undefined
-  const reader = new Reader(inspection.context.client, inspection.inspector.prefix, { revision })
-  const { items, isPartial } = await listUnregistered(reader, filter)
-  const unregistered = items.filter((one) => service === undefined || one.service === service)
+  const reader = createReader(inspection, revision)
+  const unregistered = await listWorkers(reader, service, filter)
   if (unregistered.length === 0) return undefined
   const table = inspection.tabulate(unregistered.slice(0, limit), UNREGISTERED)
-  const isCut = isPartial || unregistered.length > limit
+  const isCut = reader.isPartial || unregistered.length > limit
   const note = 'Further unregistered instances may exist. Use --filter, or raise --limit.'
   return ({ data, lines, notes = [] }) => ({
     data: { ...(data as object), unregistered },

@@ -18,6 +18,7 @@ export function useIsAllowed(action: ActionName, { path, name, hex }: Values): b
     writable.some(([from, to]) => from < end && to > first)
   const hasFolder = (folder: string) => overlaps(toPosition(`${folder}/`), toPosition(`${folder}0`))
   if (path !== undefined) return hasFolder(String(path))
+  if (action === 'forgetService') return hasFolder(`${prefix}/once/${name}`)
   if (action === 'createKey') return writable.length > 0
   if (action === 'moveLeader' || action === 'disarmAlarm') return false
   if (action === 'editKey' || action === 'deleteKey') {

@@ -19,7 +19,16 @@ const CRON = /^(Cron|RunCoordinator|GoJob|newGoJob|parseSchedule)\b/
 
 /** Methods of `Inspector` that take a name. */
 const INSPECTOR_METHODS = [
-  ...(['lock', 'releaseLock', 'leader', 'instances', 'job', 'runs', 'openJob'] as const),
+  ...([
+    'lock',
+    'releaseLock',
+    'forgetService',
+    'leader',
+    'instances',
+    'job',
+    'runs',
+    'openJob',
+  ] as const),
   ...(['openCronGroup', 'queue', 'items', 'deadLetters', 'openQueue'] as const),
   ...(['deadLetterErrors', 'finishedItems', 'itemGroups', 'queueStats'] as const),
 ]

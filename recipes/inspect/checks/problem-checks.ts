@@ -55,7 +55,7 @@ export async function checkProblems(
       const subject = check === 'leaders' ? spellPath(one.name.slice(root.length)) : one.service
       return { check, severity, subject, problem, detail: describe(one, nowMs), remedy }
     })
-  return { findings, checked: all.length, next: undefined, isPartial: reader.isPartial }
+  return { findings, isPartial: reader.isPartial }
 }
 
 function isLasting({ kind, count, sinceMs }: SharedProblem, nowMs: number): boolean {

@@ -9,6 +9,7 @@ import { checkElection, checkLock, readUsualHolds } from './lock-checks.js'
 import { checkLosses } from './losses.js'
 import { checkProblems } from './problem-checks.js'
 import type { Finding, RECIPE_CHECKS, Verdict } from './report.js'
+import { checkServices } from './service-checks.js'
 import { checkTopics } from './topic-checks.js'
 
 const OLD_ITEM_MS = 5 * 60_000
@@ -39,12 +40,14 @@ export async function checkRecipes(
   if (check === 'jobs') return judge(await inspector.jobs(page), findJobProblems)
   if (check === 'queues') return judge(await inspector.queues(page), findQueueProblems)
   if (check === 'topics') return checkTopics(inspector, page)
-  if (check === 'services') return checkProblems(inspector, check, page, nowMs)
-  if (check === 'leaders') {
-    const blocked = judge(await inspector.leaders(page), (one) => [checkElection(one)])
+  if (check === 'services' || check === 'leaders') {
+    const own =
+      check === 'services'
+        ? await checkServices(inspector, page)
+        : judge(await inspector.leaders(page), (one) => [checkElection(one)])
     const { findings, isPartial } = await checkProblems(inspector, check, page, nowMs)
-    const both = [...findings, ...blocked.findings]
-    return { ...blocked, findings: both, isPartial: isPartial || blocked.isPartial }
+    const both = [...findings, ...own.findings]
+    return { ...own, findings: both, isPartial: isPartial || own.isPartial }
   }
   const locks = await inspector.locks(page)
   const reader = new Reader(inspector.client, inspector.prefix, page)

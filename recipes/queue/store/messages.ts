@@ -9,7 +9,7 @@ import { type StoredItem, toStoredItem } from './stored-item.js'
 /** The value of a worker's key. Every transaction that claims items writes it. */
 export interface WorkerReport {
   readonly owner: string
-  /** The service of its Coordinator, for `conclave services`. */
+  /** The service of its Coordinator, for the dashboard. */
   readonly service?: string | undefined
   /** Number of items that the worker can have at a time. */
   readonly slots: number

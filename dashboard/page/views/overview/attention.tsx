@@ -9,7 +9,7 @@ import { type Result, useQuery } from '../../state/live-query.js'
 import { formatNumber, toExactName } from '../../text/format.js'
 import { byUrgency, type Check } from './use-check.js'
 
-/** The page checks the services itself, because it reads them anyway. */
+/** The page checks the status of instances itself, because it reads them anyway. */
 type Finding = Omit<CheckFinding, 'check'> & { readonly check: string }
 
 /** What the subject of a check is, and the view that shows it. The default is the cluster. */
@@ -28,17 +28,16 @@ const CLUSTER_PAUSE_MS = 3_000
 interface AttentionProps {
   checks: Readonly<Record<string, Check>>
   services: Result<Data<'services'>>
-  lost: readonly string[]
 }
 
 /** The card. */
-export function Attention({ checks, services, lost }: AttentionProps) {
+export function Attention({ checks, services }: AttentionProps) {
   const cluster = useQuery('checkCluster', {}, { pauseMs: CLUSTER_PAUSE_MS })
   const all = Object.values(checks)
   const notChecked = [...new Set(cluster.data?.notChecked.map(({ check }) => check))]
   const lists: (readonly Finding[])[] = [
     cluster.data?.findings ?? [],
-    checkServices(services.data, lost),
+    checkServices(services.data),
     ...all.map(({ findings }) => findings),
   ]
   const count = lists.flat().length
@@ -130,33 +129,15 @@ function Coverage({ nouns, check }: { nouns: string; check: Check }) {
   )
 }
 
-function checkServices(page: Data<'services'> | undefined, lost: readonly string[]): Finding[] {
-  const check = 'services'
-  const listed = page?.items ?? []
-  return [
-    ...lost
-      .filter((name) => !listed.some((one) => one.name === name))
-      .map(
-        (name): Finding => ({
-          check,
-          subject: name,
-          severity: 'error',
-          problem: 'no instances',
-          detail: 'It had instances in the last 12 hours.',
-          remedy: 'Start the service, unless it is obsolete.',
-        }),
-      ),
-    ...listed
-      .filter(({ up, instances }) => up < instances)
-      .map(
-        (one): Finding => ({
-          check,
-          subject: toExactName(one),
-          severity: one.up === 0 ? 'error' : 'warning',
-          problem: `${one.up} of ${one.instances} up`,
-          detail: 'Instances are starting, draining or down.',
-          remedy: 'Read the logs of the instances that stay down.',
-        }),
-      ),
-  ]
+function checkServices(page: Data<'services'> | undefined): Finding[] {
+  return (page?.items ?? [])
+    .filter(({ up, instances }) => up < instances)
+    .map((one) => ({
+      check: 'services',
+      subject: toExactName(one),
+      severity: one.up === 0 ? 'error' : 'warning',
+      problem: `${one.up} of ${one.instances} up`,
+      detail: 'Instances are starting, draining or down.',
+      remedy: 'Read the logs of the instances that stay down.',
+    }))
 }

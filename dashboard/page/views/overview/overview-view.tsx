@@ -6,7 +6,6 @@ import { useQuery } from '../../state/live-query.js'
 import { formatNumber } from '../../text/format.js'
 import { LockList } from '../locks/locks-view.js'
 import { ServiceList } from '../services/services-view.js'
-import { UnregisteredList } from '../services/unregistered-list.js'
 import { Attention } from './attention.js'
 import { useCheck } from './use-check.js'
 
@@ -16,14 +15,12 @@ const REPORTS_PAUSE_MS = 5_000
 /** The view. */
 export function OverviewView() {
   const services = useQuery('services')
-  const lost = useQuery('lostServices')
-  const unregistered = useQuery('unregistered').data?.items
   const checks = {
     jobs: useCheck('checkJobs'),
     queues: useCheck('checkQueues'),
     locks: useCheck('checkLocks'),
     leaders: useCheck('checkLeaders', { pauseMs: REPORTS_PAUSE_MS }),
-    problems: useCheck('checkServices', { pauseMs: REPORTS_PAUSE_MS }),
+    'known services': useCheck('checkServices', { pauseMs: REPORTS_PAUSE_MS }),
     services: useCheck('checkLosses', { pauseMs: REPORTS_PAUSE_MS }),
   }
   const { items, next } = services.data ?? {}
@@ -35,12 +32,12 @@ export function OverviewView() {
     )
   return (
     <View title="Overview" command={{ words: ['services'] }}>
-      <Attention checks={checks} services={services} lost={lost.data ?? []} />
+      <Attention checks={checks} services={services} />
       <Facts
         facts={{
           'Instances up': count(
             'services',
-            items?.reduce((sum, { up }) => sum + up, unregistered?.length ?? 0),
+            items?.reduce((sum, { up, workers }) => sum + up + workers, 0),
             next !== undefined,
           ),
           'Held locks': count('locks', checks.locks.checked, checks.locks.hasMore),
@@ -48,8 +45,7 @@ export function OverviewView() {
           Queues: count('queues', checks.queues.checked, checks.queues.hasMore),
         }}
       />
-      <ServiceList result={services} lost={lost.data ?? []} rowsMax={8} />
-      <UnregisteredList items={unregistered} rowsMax={8} />
+      <ServiceList result={services} rowsMax={8} />
       <LockList kind="leaders" />
     </View>
   )

@@ -1,4 +1,4 @@
-/** One service: its instances, and what each of them holds, leads and runs. */
+/** One service: its instances, and what each of them holds, leads, runs and consumes. */
 
 import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, Muted, Name, NameLink, When } from '../../components/inline.js'
@@ -6,7 +6,7 @@ import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
-import { UnregisteredList } from './unregistered-list.js'
+import { Forget } from './forget.js'
 
 type Instance = Data<'instances'>['items'][number]
 
@@ -15,23 +15,30 @@ const KINDS = [
   { kind: 'leader', verb: 'leads', view: 'leaders' },
   { kind: 'lock', verb: 'holds', view: 'locks' },
   { kind: 'job', verb: 'runs', view: 'cron' },
+  { kind: 'queue', verb: 'consumes', view: 'queues' },
+  { kind: 'item', verb: 'handles', view: 'queues' },
 ]
 const NAMES_MAX = 5
+const ENDINGS = {
+  closed: 'The service has no instances. The last one closed in order.',
+  died: 'The service has no instances. The last one ended without closing, or lost its lease.',
+}
 
 /** The view. */
 export function ServiceView({ name }: { name: string }) {
   const result = useQuery('instances', { name, ...getListParams() })
-  const unregistered = useQuery('unregistered', { filter: name }).data?.items.filter(
-    ({ service }) => service === name,
-  )
-  const text = unregistered?.length
-    ? 'No instance is registered, so discovery offers none.'
-    : 'The service has no instances. The time slider shows earlier ones.'
+  const { data } = result
+  const text = data?.ended
+    ? ENDINGS[data.ended]
+    : data
+      ? 'No instance is registered, so discovery offers none.'
+      : 'The service has no instances. The time slider shows earlier ones.'
   const empty = <Empty text={text} />
   return (
     <View
       title={name.replace(/^\.\//, '')}
       parent={{ view: 'services', title: 'Services' }}
+      actions={data && !result.error && <Forget name={name} {...data} />}
       command={{ words: ['services'], names: [name] }}
     >
       <Card title="Instances" aside={<Filter by="id" />}>
@@ -60,8 +67,25 @@ export function ServiceView({ name }: { name: string }) {
           </Loaded>
         )}
       </Card>
-      <UnregisteredList items={unregistered} />
+      {data && !result.error && data.workers.length > 0 && <Workers {...data} />}
     </View>
+  )
+}
+
+function Workers({ workers, moreWorkers }: Data<'instances'>) {
+  const more = moreWorkers > 0 && <Muted>{moreWorkers} more, which the filter finds</Muted>
+  return (
+    <Card title="Workers" aside={more}>
+      <Table
+        rows={workers}
+        toKey={({ id }) => id}
+        columns={{
+          Instance: ({ id }) => <Name text={id} />,
+          Version: ({ version }) => version && <Name text={version} />,
+          Work: ({ work }) => (work.length > 0 ? <Work work={work} /> : <Muted>idle</Muted>),
+        }}
+      />
+    </Card>
   )
 }
 
@@ -86,13 +110,14 @@ function Work({ work }: Pick<Instance, 'work'>) {
   return (
     <>
       {KINDS.map(({ kind, verb, view }) => {
-        const names = [...new Set(work.filter((one) => one.kind === kind).map(({ name }) => name))]
+        const own = work.filter((one) => one.kind === kind)
+        const names = [...new Map(own.map((one) => [`${one.name}/${one.id}`, one]))]
         return (
           names.length > 0 && (
             <div key={kind} class="row">
               <Muted>{verb} </Muted>
-              {names.slice(0, NAMES_MAX).map((name) => (
-                <NameLink key={name} text={name} view={view} params={{ name }} />
+              {names.slice(0, NAMES_MAX).map(([key, { name, id }]) => (
+                <NameLink key={key} text={id ?? name} view={view} params={{ name, id }} />
               ))}
               {names.length > NAMES_MAX && <Muted>and {names.length - NAMES_MAX} more</Muted>}
             </div>

@@ -7,9 +7,9 @@ import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { type Result, useQuery } from '../../state/live-query.js'
 import { linkTo, route } from '../../state/route.js'
-import { toExactName, toShownName } from '../../text/format.js'
+import { countOf, toExactName, toShownName } from '../../text/format.js'
+import { Forget } from './forget.js'
 import { ServiceView } from './service-view.js'
-import { UnregisteredList } from './unregistered-list.js'
 
 const VERSIONS_MAX = 4
 
@@ -21,39 +21,38 @@ export function ServicesView() {
 
 function AllServices() {
   const { after, filter } = getListParams()
-  const lost = useQuery('lostServices').data ?? []
   return (
     <View title="Services" command={{ words: ['services'] }}>
-      <ServiceList
-        result={useQuery('services', { after, filter })}
-        lost={
-          after
-            ? []
-            : lost.filter((name) => name.toLowerCase().includes(filter?.toLowerCase() ?? ''))
-        }
-      />
-      <UnregisteredList items={useQuery('unregistered', { filter }).data?.items} />
+      <ServiceList result={useQuery('services', { after, filter })} />
     </View>
+  )
+}
+
+function Health({ up, instances, workers, unserved, ended }: Data<'services'>['items'][number]) {
+  const isMissed = ended === 'died' || unserved.length > 0
+  if (ended) return <Badge tone={isMissed ? 'bad' : 'plain'}>no instances</Badge>
+  return (
+    <div class="row">
+      {isMissed && <Badge tone="bad">not registered</Badge>}
+      {instances > 0 && (
+        <Badge tone={up === 0 ? 'bad' : up < instances ? 'warn' : 'good'}>
+          {`${up} of ${instances} up`}
+        </Badge>
+      )}
+      {workers > 0 && <Badge tone="good">{countOf(workers, 'worker')}</Badge>}
+    </div>
   )
 }
 
 interface ServiceListProps {
   result: Result<Data<'services'>>
-  /** Services that had instances recently. */
-  lost: readonly string[]
   /** Shows only so many, and a link to all. */
   rowsMax?: number
 }
 
 /** The card with the services. */
-export function ServiceList({ result, lost, rowsMax }: ServiceListProps) {
-  const listed = result.data?.items ?? []
-  const rows = [
-    ...lost
-      .filter((name) => !listed.some((one) => one.name === name))
-      .map((name) => ({ name, path: '', instances: 0, up: 0, versions: [] })),
-    ...listed,
-  ]
+export function ServiceList({ result, rowsMax }: ServiceListProps) {
+  const rows = result.data?.items ?? []
   return (
     <Card
       title="Services"
@@ -82,16 +81,12 @@ export function ServiceList({ result, lost, rowsMax }: ServiceListProps) {
               columns={{
                 Name: (one) => (
                   <NameLink
-                    text={toShownName(one, listed)}
+                    text={toShownName(one, rows)}
                     view="services"
-                    params={{ name: toExactName(one, listed) }}
+                    params={{ name: toExactName(one, rows) }}
                   />
                 ),
-                Health: ({ up, instances }) => (
-                  <Badge tone={up === 0 ? 'bad' : up < instances ? 'warn' : 'good'}>
-                    {instances === 0 ? 'no instances' : `${up} of ${instances} up`}
-                  </Badge>
-                ),
+                Health: (one) => <Health {...one} />,
                 Versions: ({ versions }) => (
                   <div class="row">
                     {versions.slice(0, VERSIONS_MAX).map(({ version, instances }) => (
@@ -104,6 +99,7 @@ export function ServiceList({ result, lost, rowsMax }: ServiceListProps) {
                     )}
                   </div>
                 ),
+                _Actions: (one) => <Forget {...one} />,
               }}
             />
             {rowsMax === undefined && <Pager page={page} />}

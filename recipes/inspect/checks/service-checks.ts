@@ -1,0 +1,38 @@
+/** Reports the known services that lack instances. */
+
+import { take, toListed } from '../catalog.js'
+import type { InspectListOptions, Inspector } from '../inspector.js'
+import { type KnownService, readKnownServices, searchKnownNames } from '../known-services.js'
+import { Reader } from '../reader.js'
+import type { Finding } from './report.js'
+
+/** Upper bound on the services of one page. */
+const SERVICES_MAX = 100
+
+/** Checks one page of services. @throws {ConclaveError} */
+export async function checkServices({ client, prefix }: Inspector, page: InspectListOptions) {
+  const reader = new Reader(client, prefix, page)
+  const names = await take(searchKnownNames(reader, page.after), SERVICES_MAX + 1)
+  const { items, next } = toListed(names, SERVICES_MAX, String)
+  const findings = (await readKnownServices(reader, items)).flatMap(findProblem)
+  return { findings, checked: items.length, next, isPartial: reader.isPartial }
+}
+
+function findProblem({ name, unserved, ended }: KnownService): Finding[] {
+  if (unserved.length === 0 && ended !== 'died') return []
+  const names = unserved.map((one) => `'${one}'`).join(', ')
+  const details = [
+    names && `Calls to ${names} fail, because no instance is registered.`,
+    ended === 'died' && 'Its last instance ended without closing, or lost its lease.',
+  ]
+  return [
+    {
+      check: 'services',
+      severity: 'error',
+      subject: name,
+      problem: ended ? 'no instances' : 'not registered',
+      detail: details.filter(Boolean).join(' '),
+      remedy: "Start the service. If it is obsolete, run 'conclave services forget <service>'.",
+    },
+  ]
+}
