@@ -3,11 +3,13 @@
 import { ConclaveError } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
 import { describeSchedule } from '../../recipes/cron/schedule/describe-schedule.js'
-import type { PauseRecord, RunRecord } from '../../recipes/cron/store/records.js'
+import { DROP_CAUSES } from '../../recipes/cron/store/dropped-ticks.js'
+import type { PauseRecord } from '../../recipes/cron/store/records.js'
+import { toRowId } from '../../recipes/cron/store/rows.js'
 import { createTicks, listUpcomingTicks } from '../../recipes/cron/store/ticks.js'
 import { JobReader } from '../../recipes/inspect/jobs.js'
 import { Reader } from '../../recipes/inspect/reader.js'
-import type { JobSummary } from '../../recipes/inspect/summaries.js'
+import type { HistoryPage, JobSummary } from '../../recipes/inspect/summaries.js'
 import { countOf, warnIfSkipped } from '../../recipes/inspect/wording.js'
 import { type Context, checkPast, toPage } from './context.js'
 import type { Params } from './params.js'
@@ -38,14 +40,20 @@ export const queries = {
   async job(context: Context, params: Params) {
     const summary = await context.inspector.job(params.text('name'), context.read)
     const { groupPause, ...pauses } = await readJobs(context).readPauses(params.text('name'))
-    const counters = Object.values(summary.counters)
+    const rows = await readJobs(context).listDropped(params.text('name'))
+    const count = (outcome: string) =>
+      rows.reduce(
+        (sum, row) => sum + (DROP_CAUSES[row.cause].outcome === outcome ? row.count : 0),
+        0,
+      )
     return {
       ...toJob(summary),
       ...pauses,
       groupPause: groupPause && cutNote(groupPause),
       upcomingMs: listUpcoming(summary),
-      skipped: counters.reduce((sum, { skipped }) => sum + skipped, 0),
-      missed: counters.reduce((sum, { missed }) => sum + missed, 0),
+      backfilling: summary.backfilling,
+      skipped: count('skipped'),
+      missed: count('missed'),
     }
   },
 
@@ -59,7 +67,10 @@ export const queries = {
   /** A finished run with its failure and its log. */
   async run(context: Context, params: Params) {
     const [name, id] = [params.text('name'), params.text('run')]
-    const run = await readJobs(context).findRun(name, params.findText('lane') ?? '', id)
+    const run = await readJobs(context).findRun(
+      name,
+      toRowId({ run: id, lane: params.findText('lane') ?? '' }),
+    )
     if (run !== undefined) return { ...toRun(run), failure: run.failure, log: run.log }
     throw new ConclaveError(
       'not-found',
@@ -91,6 +102,11 @@ export const actions = {
     checkPast(context.client, toMs, 'The end of the period')
     const { cron, job, name } = await openJob(context, params)
     const runs = await cron.backfill(job, fromMs, toMs, context.request)
+    return `Requested ${countOf(runs, 'run')} of '${name}'.`
+  },
+
+  async rerunJob({ inspector, request }: Context, params: Params) {
+    const { name, runs } = await inspector.rerun(params.text('name'), params.text('id'), request)
     return `Requested ${countOf(runs, 'run')} of '${name}'.`
   },
 
@@ -146,7 +162,8 @@ function toJob(summary: JobSummary) {
   return {
     ...{ name, schedule, timeZone, runAtMs, nextMs, overdueMs, waiting },
     words: schedule === undefined ? undefined : describeSchedule(schedule, job.name),
-    ...{ dropped: summary.dropped, aheadUntilMs: summary.aheadUntilMs, retrying: summary.retrying },
+    dropped: summary.missed ?? summary.dropped,
+    ...{ aheadUntilMs: summary.aheadUntilMs, retrying: summary.retrying },
     after: job.after,
     paused: paused && cutNote(paused),
     nodes: nodes.slice(0, NAMED_MAX),
@@ -156,7 +173,13 @@ function toJob(summary: JobSummary) {
   }
 }
 
-function toRun({ failure: _failure, log: _log, progress: _progress, ...run }: RunRecord) {
+function toRun({
+  failure: _failure,
+  log: _log,
+  progress: _progress,
+  data: _data,
+  ...run
+}: HistoryPage['items'][number]) {
   return run
 }
 

@@ -228,6 +228,13 @@ export class Inspector {
     return new JobReader(this.#read(name, options, REQUEST_NAMES)).openJob(name)
   }
 
+  /** @internal Runs a failed or missed row of a job's history again. */
+  async rerun(name: string, id: string, options: RequestOptions = {}) {
+    const jobs = new JobReader(this.#read(name, options, REQUEST_NAMES))
+    const [opened, row] = await Promise.all([jobs.openJob(name), jobs.getRepairable(name, id)])
+    return { name: opened.name, runs: await opened.cron.rerun(opened.job, row, options) }
+  }
+
   /** Returns a `Cron` for a group. It is not started. */
   async openCronGroup(name: string, options: RequestOptions = {}): Promise<Cron> {
     return new JobReader(this.#read(name, options, REQUEST_NAMES)).openGroup(name)

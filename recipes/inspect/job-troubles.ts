@@ -17,12 +17,17 @@ const AHEAD_MS_MAX = 5_000
 /** How long a run may wait for the node of its lane, as in a restart. */
 const STRANDED_MS_MIN = 5_000
 
-type Troubles = Pick<JobSummary, 'dropped' | 'aheadUntilMs' | 'retrying' | 'stranded'>
+type Troubles = Pick<
+  JobSummary,
+  'dropped' | 'aheadUntilMs' | 'retrying' | 'stranded' | 'isPausedByFailure' | 'backfilling'
+>
 
 /** @param nowMs undefined if the time of the index is unknown. */
 export function findTroubles(index: LiveIndex, name: string, nowMs: number | undefined): Troubles {
   const job = index.jobs.get(name)!
   const troubles: { -readonly [K in keyof Troubles]: Troubles[K] } = {}
+  const pause = index.pausesFor(name)[0]?.value
+  if (pause?.paused && pause.isAfterFailure) troubles.isPausedByFailure = true
   for (const { id, state, openRuns } of index.lanesOf(name)) {
     if (job.value.nodes === 'all' && !index.members.has(id.lane)) continue
     const dropped = toDroppedTicks(findOpenSeries(state?.value))
@@ -32,6 +37,8 @@ export function findTroubles(index: LiveIndex, name: string, nowMs: number | und
     const isAhead = nowMs !== undefined && untilMs > nowMs + AHEAD_MS_MAX
     if (isAhead && job.value.schedule !== undefined) troubles.aheadUntilMs = untilMs
     for (const { value } of openRuns.values()) {
+      if (value.cause === 'backfill' && value.phase === 'waiting')
+        troubles.backfilling = (troubles.backfilling ?? 0) + 1
       const failures = value.attempt - value.losses - 1
       if (typeof value.error === 'string' && failures > (troubles.retrying?.failures ?? 0))
         troubles.retrying = { failures, error: value.error }

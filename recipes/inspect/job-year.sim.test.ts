@@ -5,6 +5,7 @@ import { recipeTelemetry } from '../../client/internal.js'
 import { byDepth } from '../../test/support/depth.js'
 import { CronSimulation } from '../../test/support/simulated-cluster/cron-simulation.js'
 import { readFindings } from '../../test/support/simulated-cluster/findings.js'
+import { waitForAbort } from '../core/retry/abort.js'
 import { Inspector } from '../index.js'
 
 type StateSource = Parameters<NonNullable<typeof recipeTelemetry.observer>['track']>[0]
@@ -58,19 +59,30 @@ test('a failure shows until the next success, and the history stays short', asyn
     const next = sim.createNode(`day${day}`)
     next.worker.clock.stepWall(atMs - next.worker.clock.wall())
     for (const { name, schedule, fails } of JOBS) {
-      next.cron.handle(name, () => (fails(day) ? Promise.reject(new Error('no paper')) : undefined))
+      next.cron.handle(name, ({ signal, data = fails(day) ? 'failure' : 'success' }) => {
+        if (data === 'failure') throw new Error('no paper')
+        return data === 'cancelled' ? waitForAbort(signal) : undefined
+      })
       await sim.put(next, { name, schedule })
     }
     await sim.settle(next.cron.start())
     return next
   }
   node = await deploy(START_MS - DAY_MS / 2)
-  const expected = JOBS.map(({ name }) => ({
-    name,
-    outcome: undefined as string | undefined,
+  const model = JOBS.map(() => ({
+    failureMs: 0,
+    successMs: 0,
     successDay: undefined as number | undefined,
-    failingSinceDay: undefined as number | undefined,
   }))
+  const apply = (i: number, outcome: string, scheduledMs: number) => {
+    const job = model[i]!
+    if (outcome === 'failure') job.failureMs = Math.max(job.failureMs, scheduledMs)
+    if (outcome !== 'success') return
+    if (scheduledMs >= job.failureMs) job.failureMs = 0
+    if (scheduledMs >= job.successMs)
+      Object.assign(job, { successMs: scheduledMs, successDay: day })
+  }
+  const ticks = JOBS.map((): number[] => [])
   const toDay = (ms?: number) => ms && 1 + Math.floor((ms - START_MS) / DAY_MS)
 
   for (day = 1; day <= DAYS; day++) {
@@ -84,31 +96,45 @@ test('a failure shows until the next success, and the history stays short', asyn
     }
     setTime(midnight.getTime() + DAY_MS / 2)
     await sim.run(1_500)
-
     for (const [i, { isDue, fails }] of JOBS.entries()) {
       if (!isDue(midnight)) continue
-      const job = expected[i]!
-      job.outcome = fails(day) ? 'failure' : 'success'
-      job.failingSinceDay = fails(day) ? (job.failingSinceDay ?? day) : undefined
-      if (!fails(day)) job.successDay = day
+      ticks[i]!.push(midnight.getTime())
+      apply(i, fails(day) ? 'failure' : 'success', midnight.getTime())
     }
+
+    // The periods share no factor, so each job meets each request with each outcome.
+    const [i, data] = [
+      day % 3,
+      ['failure', 'cancelled', 'success', 'cancelled', 'success'][day % 5]!,
+    ]
+    const { name } = JOBS[i]!
+    const tickMs = ticks[i]!.at(day % 7 < 4 ? -1 : -3)
+    if (day % 4 === 0 || tickMs === undefined) {
+      apply(i, data, node.worker.clock.wall())
+      await sim.settle(node.cron.trigger(name, { data }))
+    } else {
+      apply(i, data, tickMs)
+      await sim.settle(node.cron.backfill(name, tickMs - 1, tickMs, { data }))
+    }
+    await sim.run(200)
+    if (data === 'cancelled') await sim.settle(node.cron.cancel(name))
+    await sim.run(200)
+
     const { client } = node.worker
     const [findings, { items }, metrics] = await sim.settle(
       Promise.all([readFindings(client), new Inspector(client).jobs(), successes.read()]),
     )
-    const shown = items.map(({ job: { name }, last }) => {
-      const { atMs, overdueMs } = metrics.find(({ handler }) => handler === name)!
-      const failingSinceDay = overdueMs > 0 ? toDay(client.clock.wall() - overdueMs) : undefined
-      return { name, outcome: last?.outcome, successDay: toDay(atMs), failingSinceDay }
-    })
-    const failing = expected.filter(({ outcome }) => outcome === 'failure')
+    const shown = items.map(({ job, last }) => [
+      last?.outcome === 'failure' ? toDay(last.scheduledMs) : 0,
+      toDay(metrics.find(({ handler }) => handler === job.name)!.atMs),
+    ])
     expect([day, findings.map(({ subject, problem }) => `${subject}: ${problem}`), shown]).toEqual([
       day,
-      failing.map(({ name }) => `cron/g/${name}: failing`),
-      expected,
+      JOBS.filter((_, i) => model[i]!.failureMs > 0).map(({ name }) => `cron/g/${name}: failing`),
+      model.map(({ failureMs, successDay }) => [toDay(failureMs), successDay]),
     ])
-    // The runs of a week, and two older ones of each job.
+    // The ticks and requests of about a week, and the standing of each job.
     const history = await sim.settle(client.kv.count('cron/g/history/'))
-    expect(history).toBeLessThanOrEqual(7 + 2 + 2 * JOBS.length)
+    expect(history).toBeLessThanOrEqual(2 * 8 + 2 + 2 * JOBS.length)
   }
 })

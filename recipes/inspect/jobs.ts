@@ -1,21 +1,22 @@
 /** Reads cron groups, their jobs and the jobs' runs, without loading a whole group. */
 
-import type { KeyValue } from '../../client/index.js'
+import { ConclaveError, type KeyValue } from '../../client/index.js'
 import { readProperty } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 import { listSegments } from '../core/name.js'
 import { hideOldSecrets } from '../core/stored-secrets.js'
 import { Cron } from '../cron/cron.js'
-import { DROP_CAUSES, type DroppedTicks, toDroppedTicks } from '../cron/store/dropped-ticks.js'
-import { FAILURES } from '../cron/store/history.js'
+import { DROP_CAUSES, type DroppedRow, toDroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { JobRecord } from '../cron/store/job.js'
 import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-info.js'
 import { spellJob } from '../cron/store/job-names.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
-import { CronKeys, parseJobKey, WHOLE_GROUP } from '../cron/store/keys.js'
+import { CronKeys, parseJobKey, parseLaneName, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
 import { listNodeRanges } from '../cron/store/read-group.js'
 import type { RunRecord } from '../cron/store/records.js'
+import { FAILURES, isRepairable, toRowId } from '../cron/store/rows.js'
+import { findStanding, listStandingReads, type Standing } from '../cron/store/standing.js'
 import {
   Catalog,
   countRowsToRead,
@@ -25,6 +26,7 @@ import {
   type Slice,
   toFiltered,
 } from './catalog.js'
+import { readRepairs, type StoredRow } from './job-history.js'
 import { findTroubles, listPausedTicks } from './job-troubles.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
@@ -43,8 +45,6 @@ const OVERDUE_MS = 5_000
 /** Upper bound on the keys that are read of a group's nodes, or of a job's lanes or runs. */
 const RECORDS = { limit: 10_000 } as const
 const SERIES_MAX = 1_000
-/** Upper bound on the parts of a job's last run that are read. */
-const PARTS_MAX = 100
 /** Upper bound on the segments of a group's path in the name of a job. */
 const GROUP_SEGMENTS_MAX = 16
 const NEWEST = { sort: 'key', order: 'descending' } as const
@@ -134,18 +134,45 @@ export class JobReader {
     )
     const [fromMs, toMs] = [next ?? '0', after].map((run) => Number.parseInt(run ?? '', 10))
     const dropped = (await this.#readDropped(found))
-      .filter((one) => one.fromMs >= fromMs! && !(one.fromMs >= toMs!))
-      .filter(({ cause }) => passesFilter(slice, DROP_CAUSES[cause].outcome, cause))
-    return { items: items.flatMap((kv) => parseRun(kv, spell(found))), next, dropped }
+      .filter(({ row }) => row.fromMs >= fromMs! && !(row.fromMs >= toMs!))
+      .filter(({ row: { cause } }) => passesFilter(slice, DROP_CAUSES[cause].outcome, cause))
+    const parseRow = (kv: KeyValue) =>
+      parseRun(kv, spell(found)).map((row) => ({ row, revision: kv.modRevision }))
+    const runs = items.flatMap(parseRow)
+    const mark = await readRepairs(this.#reader, toKeys(path), job, [...runs, ...dropped], parseRow)
+    return { items: runs.map(mark), next, dropped: dropped.map(mark) }
   }
 
-  /** Returns a finished run, or undefined if the history does not have it. */
-  async findRun(name: string, lane: string, run: string): Promise<RunRecord | undefined> {
-    const found = await this.#resolve(name)
-    const { kvs } = await this.#reader.read(
-      toKeys(found.path).history({ job: found.job, lane }, run),
+  /** Returns the ticks of the whole history that did not run. */
+  async listDropped(name: string): Promise<DroppedRow[]> {
+    return (await this.#readDropped(await this.#resolve(name))).map(({ row }) => row)
+  }
+
+  /** Returns a run of the history or one whose failure stands, by its {@link toRowId}. */
+  async findRun(name: string, id: string): Promise<RunRecord | undefined> {
+    const { path, job } = await this.#resolve(name)
+    const { kvs } = await this.#reader.read(toKeys(path).historyPrefix(job) + id)
+    const run = kvs.flatMap((kv) => parseRun(kv, name))[0] ?? (await this.get(name)).last
+    return run && toRowId(run) === id ? run : undefined
+  }
+
+  /**
+   * Returns the failed or missed row with this {@link toRowId}.
+   *
+   * @throws {ConclaveError} `not-found`.
+   */
+  async getRepairable(name: string, id: string): Promise<RunRecord | DroppedRow> {
+    const [run, dropped, { missed }] = await Promise.all([
+      this.findRun(name, id),
+      this.listDropped(name),
+      this.get(name),
+    ])
+    const row = [run, ...dropped, missed].find((one) => one && toRowId(one) === id)
+    if (row !== undefined && isRepairable(row)) return row
+    throw new ConclaveError(
+      'not-found',
+      `The job '${name}' has no failed or missed run '${id}'. 'conclave cron history' lists its runs.`,
     )
-    return kvs[0] && parseRun(kvs[0], spell(found))[0]
   }
 
   /** Returns the name of a job's group, and which of the two is paused. */
@@ -169,10 +196,13 @@ export class JobReader {
     return { cron: this.#open(found.path), job: spell(found), name: this.#toName(found) }
   }
 
-  async #readDropped({ path, job, kv }: FoundJob): Promise<DroppedTicks[]> {
+  async #readDropped({ path, job, kv }: FoundJob): Promise<StoredRow<DroppedRow>[]> {
     const keys = toKeys(path)
     const [series, ...pauses] = await this.#reader.readMany([
-      [{ prefix: keys.droppedPrefix(job) }, { ...NEWEST, limit: SERIES_MAX }],
+      [
+        { from: keys.droppedPrefix(job), to: keys.standingOf(job).prefix },
+        { ...NEWEST, limit: SERIES_MAX },
+      ],
       [keys.pause(job)],
       [keys.pause(WHOLE_GROUP)],
     ])
@@ -181,9 +211,17 @@ export class JobReader {
     // A version before 0.5 leaves these keys behind when it removes a job.
     const stored = series!.kvs
       .filter(({ modRevision }) => modRevision > kv.createRevision)
-      .flatMap((one) => toDroppedTicks(parseValue(one)) ?? [])
+      .flatMap((one) => {
+        const ticks = toDroppedTicks(parseValue(one))
+        const { lane } = parseLaneName(one.keyString.slice(keys.droppedPrefix(job).length))
+        return ticks
+          ? [{ row: { ...ticks, ...(lane && { lane }) }, revision: one.modRevision }]
+          : []
+      })
     const paused = listPausedTicks(index, job, (await this.#reader.findNowMs()) ?? 0)
-    return [...stored, ...paused].sort((a, b) => b.fromMs - a.fromMs).slice(0, SERIES_MAX)
+    return [...stored, ...paused.map((row) => ({ row, revision: 0 }))]
+      .sort((a, b) => b.row.fromMs - a.row.fromMs)
+      .slice(0, SERIES_MAX)
   }
 
   #open(path: string): Cron {
@@ -239,16 +277,20 @@ export class JobReader {
       for (const { kvs } of groups[i]!) for (const kv of kvs) indexes.get(path)!.put(kv)
     return jobs.flatMap((found, i) => {
       const index = indexes.get(found.path)!
-      const [history, ...live] = records[i]!
+      const [stored, newest, ...live] = records[i]!
       for (const kv of [found.kv, ...live.flatMap(({ kvs }) => kvs)]) index.put(kv)
       if (!index.jobs.has(found.job)) return []
       const info = createJobInfo(index, found.job, nowMs)
-      const last = pickLastRun(history!.kvs.flatMap((kv) => parseRun(kv, info.job.name)))
+      const job = index.jobs.get(found.job)!
+      const standing = findStanding(toKeys(found.path), index, job, stored!.kvs, newest!.kvs)
+      const missed = standing.missed && { missed: standing.missed }
+      const run = pickLastRun(standing, newest!.kvs.flatMap((kv) => parseRun(kv, found.job))[0])
+      const last = run && { ...run, job: info.job.name }
       // Against the current time, every job of an old revision would seem late.
       const overdueMs =
         shownMs === undefined ? undefined : findOverdueTick(index, found.job, info, nowMs)
       const troubles = findTroubles(index, found.job, shownMs)
-      return [{ name: this.#toName(found), ...info, last, overdueMs, ...troubles }]
+      return [{ name: this.#toName(found), ...info, last, ...missed, overdueMs, ...troubles }]
     })
   }
 }
@@ -263,21 +305,18 @@ function toGroupReads(keys: CronKeys): Read[] {
   return [...listNodeRanges(keys).map((range): Read => [range, RECORDS]), [keys.pause(WHOLE_GROUP)]]
 }
 
-/** Returns the first run, or a part of it that has failed. */
-function pickLastRun(runs: readonly RunRecord[]): RunRecord | undefined {
-  return (
-    runs.find(({ run, outcome }) => run === runs[0]!.run && FAILURES.includes(outcome)) ?? runs[0]
-  )
+function pickLastRun({ failure, success }: Standing, newest: RunRecord | undefined) {
+  const isLast =
+    newest && !FAILURES.includes(newest.outcome) && newest.scheduledMs > (success?.scheduledMs ?? 0)
+  return failure ?? (isLast ? newest : success)
 }
 
-/** The first read is for the parts of the last run. */
+/** The first two reads are for the job's standing. */
 function toJobReads({ path, job, kv }: FoundJob): Read[] {
   const keys = toKeys(path)
-  const nodes = readProperty(parseValue(kv), 'nodes') ?? 1
-  const limit = typeof nodes === 'number' && nodes >= 1 ? Math.min(nodes, PARTS_MAX) : PARTS_MAX
   const live = [...keys.statesOf(job), ...keys.openRunsOf(job), ...keys.markersOf(job)]
   return [
-    [{ prefix: keys.historyPrefix(job) }, { ...NEWEST, limit }],
+    ...listStandingReads(keys, job, readProperty(parseValue(kv), 'nodes')),
     [keys.pause(job)],
     ...live.map((range): Read => [range, RECORDS]),
   ]

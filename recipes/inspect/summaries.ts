@@ -1,7 +1,7 @@
 /** What an `Inspector` returns. Times are milliseconds since 1970. */
 
 import type { Failure } from '../core/failure-record.js'
-import type { DroppedTicks } from '../cron/store/dropped-ticks.js'
+import type { DroppedRow, DroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { JobInfo } from '../cron/store/job-info.js'
 import type { RunRecord } from '../cron/store/records.js'
 import type { Participant } from '../locks/mutex.js'
@@ -108,8 +108,17 @@ export interface CronGroupSummary {
 export interface JobSummary extends JobInfo {
   /** `<group>/<job>`. */
   readonly name: string
-  /** The finished run with the latest scheduled time. Of several parts, a failed one counts. */
+  /**
+   * The failed run that stands: none of its part has succeeded since with the same or a later
+   * scheduled time. Without one, the finished run with the latest scheduled time.
+   */
   readonly last: RunRecord | undefined
+  /** The latest missed ticks, as long as they stand in the same way. */
+  readonly missed?: DroppedRow
+  /** Set while a pause lasts that `pauseOnFailure` has begun. */
+  readonly isPausedByFailure?: true
+  /** Number of the waiting runs that belong to a backfill, if there are any. */
+  readonly backfilling?: number
   /**
    * The oldest tick that is over 5 s late, beyond the job's jitter, and has not been handled.
    * Undefined at a past revision whose time is unknown, as on etcd.
@@ -126,9 +135,15 @@ export interface JobSummary extends JobInfo {
 }
 
 /** A page of a job's history. */
-export interface HistoryPage extends InspectorPage<RunRecord> {
+export interface HistoryPage extends InspectorPage<RunRecord & Repair> {
   /** The ticks in the period of this page that did not run, newest first; at most 1,000 series. */
-  readonly dropped: readonly DroppedTicks[]
+  readonly dropped: readonly (DroppedRow & Repair)[]
+}
+
+/** Whether a failed or missed row of a history has been made up for. */
+export interface Repair {
+  /** Set if a run has succeeded since for each of its scheduled times. */
+  readonly isRepaired?: true
 }
 
 /** A work queue. */

@@ -45,10 +45,10 @@ export function describeDropped(
 }
 
 /** Puts the series of dropped ticks between the runs of a history, newest first. */
-export function mergeHistory<Run extends { readonly scheduledMs: number }>(
-  runs: readonly Run[],
-  dropped: readonly DroppedTicks[],
-): (Run | DroppedTicks)[] {
+export function mergeHistory<
+  Run extends { readonly scheduledMs: number },
+  Ticks extends DroppedTicks,
+>(runs: readonly Run[], dropped: readonly Ticks[]): (Run | Ticks)[] {
   const toTime = (row: Run | DroppedTicks) => ('fromMs' in row ? row.fromMs : row.scheduledMs)
   return [...runs, ...dropped].sort((a, b) => toTime(b) - toTime(a))
 }

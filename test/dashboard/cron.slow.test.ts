@@ -130,6 +130,25 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await cron.remove('sync')
     })
 
+    test('runs only the failed part of a job for two nodes again, with its data', async () => {
+      const calls: unknown[] = []
+      const nodes = ['a', 'b'].map((node) =>
+        createCron('parts', node).handle('sync', ({ lane, data, scheduledMs }) => {
+          if (lane === '1' && calls.push([data, scheduledMs]) === 1) throw new Error('no paper')
+        }),
+      )
+      await Promise.all(nodes.map((node) => node.start()))
+      await nodes[0]!.put({ name: 'sync', nodes: 2 })
+      const run = await nodes[0]!.trigger('sync', { data: 7 })
+      const page = await open('cron?name=parts/sync')
+      await press(findRow(page, 'Runs', 'failure', 'part 1'), 'Run again')
+      await confirm(page, 'Run again')
+      await findRow(page, 'Runs', 'failure', 'repaired').waitFor()
+      await page.getByText('The last run failed').waitFor({ state: 'detached' })
+      expect(calls).toEqual(Array(2).fill([7, Number.parseInt(run, 10)]))
+      expect(await nodes[0]!.history('sync')).toHaveLength(3)
+    })
+
     test('backfills a period, pages the history, and removes the job', async () => {
       const cron = createCron('archive').handle('hourly', () => {})
       await cron.put({ name: 'hourly', schedule: '@hourly' })

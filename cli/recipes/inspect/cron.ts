@@ -9,9 +9,11 @@ import {
   type DroppedTicks,
   formatSpan,
   formatWhen,
+  isRepairable,
   type JobSummary,
   mergeHistory,
   type RunRecord,
+  toRowId,
   warnIfSkipped,
 } from '../../../recipes/internal.js'
 import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
@@ -32,9 +34,9 @@ const JOBS: Columns<JobSummary> = {
   JOB: ({ name }) => name,
   SCHEDULE: describeSchedule,
   NEXT: ({ nextMs }, nowMs) => (nextMs === undefined ? undefined : formatWhen(nextMs, nowMs)),
-  LAST: ({ last, dropped }, nowMs) =>
-    dropped && DROP_CAUSES[dropped.cause].outcome === 'missed'
-      ? `missed ${formatWhen(dropped.toMs, nowMs)}`
+  LAST: ({ last, missed }, nowMs) =>
+    missed && missed.toMs > (last?.scheduledMs ?? 0)
+      ? `missed ${formatWhen(missed.toMs, nowMs)}`
       : last && `${last.outcome} ${formatWhen(last.endedMs, nowMs)}`,
   STATE: describeState,
 }
@@ -59,12 +61,16 @@ const DROPPED: Columns<DroppedTicks> = {
     `${count > 1 ? `${count} ticks up to ${formatDate(toMs)}: ` : ''}${DROP_CAUSES[cause].reason}`,
 }
 
-const HISTORY: Columns<RunRecord | DroppedTicks> = Object.fromEntries(
-  Object.entries(RUNS).map(([head, cell]) => [
-    head,
-    (row, nowMs) => ('fromMs' in row ? DROPPED[head]?.(row, nowMs) : cell(row, nowMs)),
-  ]),
-)
+const HISTORY: Columns<(RunRecord | DroppedTicks) & { readonly isRepaired?: true }> = {
+  ...Object.fromEntries(
+    Object.entries(RUNS).map(([head, cell]) => [
+      head,
+      (row: RunRecord | DroppedTicks, nowMs: number) =>
+        'fromMs' in row ? DROPPED[head]?.(row, nowMs) : cell(row, nowMs),
+    ]),
+  ),
+  RERUN: (row) => (row.isRepaired ? 'repaired' : isRepairable(row) ? toRowId(row) : undefined),
+}
 
 /** Lists the jobs or the groups. A name is that of a group, or else of a job. */
 export async function list(inspection: Inspection): Promise<void> {
@@ -112,10 +118,22 @@ export async function trigger(inspection: Inspection): Promise<void> {
   )
 }
 
-/** Cancels the runs of a job that have started. */
+/** Runs a failed or missed row of a job's history again. */
+export async function rerun(inspection: Inspection): Promise<void> {
+  const [given, id, ...more] = inspection.args
+  if (given === undefined || id === undefined || more.length > 0)
+    throw badArguments("expected a job, and an id from the column RERUN of 'conclave cron history'")
+  const { name, runs } = await inspection.inspector.rerun(given, id)
+  const text = `Requested ${countOf(runs, 'run')} of '${name}'.`
+  inspection.report({ name, runs }, text, ...(await warnIfIdle(inspection, given)))
+}
+
+/** Cancels the runs of a job that have started, and its backfills. */
 export async function cancel(inspection: Inspection): Promise<void> {
   const { cron, job, name } = await inspection.inspector.openJob(inspection.getName('job'))
-  await inspection.confirm(`Cancel the runs of '${name}' that are active or wait for a retry?`)
+  await inspection.confirm(
+    `Cancel the runs of '${name}' that are active, wait for a retry or belong to a backfill?`,
+  )
   const runs = await cron.cancel(job)
   if (runs === 0) throw new CliError(ExitCode.ERROR, `the job '${name}' has no run to cancel`)
   const text = `Cancelled ${countOf(runs, 'run')} of '${name}'. A run ends when its handler has returned.`
@@ -174,8 +192,11 @@ async function openJobOrGroup(inspection: Inspection) {
   return { cron, name, options: { job } }
 }
 
-async function warnIfIdle(inspection: Inspection): Promise<string[]> {
-  const { nodes } = await inspection.inspector.job(inspection.getName('job'))
+async function warnIfIdle(
+  inspection: Inspection,
+  name = inspection.getName('job'),
+): Promise<string[]> {
+  const { nodes } = await inspection.inspector.job(name)
   return nodes.length === 0 ? [`The job is ${UNDECLARED}, so it waits for one.`] : []
 }
 
@@ -186,9 +207,10 @@ function describeSchedule({ job: { schedule, timeZone, runAtMs, after } }: JobSu
 }
 
 function describeState(
-  { paused, nodes, running, waiting, overdueMs, dropped, aheadUntilMs, retrying }: JobSummary,
+  { paused, nodes, running, waiting, overdueMs, aheadUntilMs, retrying, ...job }: JobSummary,
   nowMs: number,
 ): string {
+  const dropped = job.missed ?? job.dropped
   const [first] = running
   const states = [
     paused && describePause(paused, nowMs),

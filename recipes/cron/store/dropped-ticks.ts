@@ -10,7 +10,7 @@ export const DROP_CAUSES = {
   late: {
     outcome: 'missed',
     reason: 'no instance could start it in time',
-    remedy: 'Trigger the job. Its options catchUp and windowMs say how late a tick may run.',
+    remedy: 'The options catchUp and windowMs say how late a tick may run.',
   },
   paused: {
     outcome: 'missed',
@@ -49,6 +49,12 @@ export interface DroppedTicks {
   readonly toMs: number
   /** Their number. One gap counts as at most 1,000. */
   readonly count: number
+}
+
+/** Dropped ticks as a row of a job's history. */
+export interface DroppedRow extends DroppedTicks {
+  /** Set if each tick runs on several nodes, and only this part did not. */
+  readonly lane?: string
 }
 
 /** A series as it is stored. */

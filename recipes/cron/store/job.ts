@@ -185,16 +185,13 @@ export interface CronJob {
   /**
    * Number of runs kept in the history. 0 keeps none. Default: 100.
    *
-   * At times, up to 8 more exist. The last success stays in addition.
+   * At times, up to 8 more exist. The runs that ended first are deleted first.
    */
   readonly historyMax?: number
   /**
-   * How long runs are kept after their end, in milliseconds. The last run and the last success
-   * stay longer. Default: 7 days.
+   * How long runs are kept after their end, in milliseconds. Default: 7 days.
    *
-   * While any node of the group is running, other runs are deleted within about a minute of that
-   * age. A job that has no ticks left keeps the two only if its last run has failed, and a job with
-   * `removeWhenDone` keeps neither.
+   * While any node of the group is running, runs are deleted within about a minute of that age.
    */
   readonly historyAgeMs?: number
 }

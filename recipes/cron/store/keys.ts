@@ -6,8 +6,9 @@
  * | `@standby/<kind>/<rank>` | a running node that is no member | with its lease |
  * | `@writes/<nonce>` | number of a node's last registration; cancels earlier ones that are still on their way | with its lease |
  * | `fence` | empty; written to cancel puts of jobs and runs that are still on their way | never |
- * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age, unless it is the last run or the last success |
+ * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `history/<job>@dropped/<time>-<cause>` | ticks that did not run | with the runs after them |
+ * | `history/<job>@dropped/standing/<kind>` | how the job stands (standing.ts); here, `remove` of 0.6 deletes it too | by `remove`; a failure also by a success |
  * | `jobs/<job>` | the job | by `remove` |
  * | `members/<node>` | a running node to which jobs are assigned | with its lease |
  * | `members/<node>+<lease>-<n>` | jobs that it has just declared | when its record lists them |
@@ -155,6 +156,15 @@ export class CronKeys {
 
   dropped({ job, lane }: LaneId, { keyMs, cause }: DroppedSeries): string {
     return this.history({ job: `${job}@dropped`, lane }, `${runName(keyMs)}-${cause}`)
+  }
+
+  /** The keys that say how a job stands. They follow its dropped ticks. */
+  standingOf(job: string): { readonly prefix: string } {
+    return { prefix: `${this.droppedPrefix(job)}standing/` }
+  }
+
+  standing({ job, lane }: LaneId, kind: 'success' | 'failure' | 'missed'): string {
+    return this.standingOf(job).prefix + laneName({ job: kind, lane })
   }
 
   /** Parses a key in the range {@link live}. Returns undefined if it has any other format. */

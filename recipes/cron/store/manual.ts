@@ -1,5 +1,5 @@
 /**
- * Creates runs that users request: triggers and backfills.
+ * Creates runs that users request: triggers, backfills and repairs.
  *
  * Each run is stored as a waiting run, and the node responsible for the job starts it.
  */
@@ -16,12 +16,13 @@ import { nestOps } from '../../core/commits/nest-ops.js'
 import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { checkOverlap } from './check-job.js'
 import { openRunCodec } from './codecs.js'
+import type { DroppedRow } from './dropped-ticks.js'
 import { DEFAULTS, type OverlapOption } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
 import type { IndexedJob } from './live-index.js'
 import { noteNode } from './placement.js'
 import { listNodeRanges, readJob } from './read-group.js'
-import type { OpenRunRecord, RunCause } from './records.js'
+import type { OpenRunRecord, RunCause, RunRecord } from './records.js'
 import { retryUnknownOutcome } from './requests.js'
 import { compareFence, settlePut } from './unanswered-put.js'
 
@@ -92,24 +93,74 @@ export async function backfillRuns(
     throw invalidArgument(
       `fromMs and toMs must be finite numbers with fromMs less than toMs, not ${describeValue(fromMs)} and ${describeValue(toMs)}.`,
     )
-  const { job, lanes, revision } = await readLanes(client, keys, name, options)
-  const nowMs = client.clock.wall()
-  const suffix = randomId(client.random).toString(16)
-  const records: OpenRunRecord[] = []
-  let count = 0
-  for (let tickMs = job.ticks.next(fromMs); tickMs !== undefined; tickMs = job.ticks.next(tickMs)) {
-    if (tickMs > toMs) break
-    if (++count > BACKFILL_MAX)
+  const read = await readLanes(client, keys, name, options)
+  const ticks = listTicks(read.job, fromMs, toMs)
+  await writeBackfill(client, keys, read, ticks, { ...options, overlap, data })
+  return ticks.length
+}
+
+/**
+ * Requests a backfill of exactly the times of a row of the history, in its lane and with its data.
+ *
+ * @returns the number of times.
+ * @throws {ConclaveError} `failed-precondition`: the job no longer has that lane or those ticks.
+ */
+export async function rerunRow(
+  client: Keyspace,
+  keys: CronKeys,
+  name: string,
+  row: RunRecord | DroppedRow,
+  options: RequestOptions,
+): Promise<number> {
+  const read = await readLanes(client, keys, name, options)
+  const lanes = read.lanes.filter(({ lane }) => !row.lane || lane === row.lane)
+  if (lanes.length === 0)
+    throw new ConclaveError(
+      'failed-precondition',
+      `The job no longer has the part '${row.lane}'. Trigger the job instead.`,
+    )
+  const ticks = 'fromMs' in row ? listDroppedTicks(read.job, row) : [row.scheduledMs]
+  const data = 'fromMs' in row ? undefined : row.data
+  await writeBackfill(client, keys, { ...read, lanes }, ticks, { ...options, data })
+  return ticks.length
+}
+
+function listDroppedTicks(job: IndexedJob, { fromMs, toMs, count }: DroppedRow): number[] {
+  const ticks = count === 1 ? [fromMs] : listTicks(job, fromMs - 1, toMs)
+  if (ticks.length === count && ticks[0] === fromMs) return ticks
+  throw new ConclaveError(
+    'failed-precondition',
+    `The job's schedule no longer has exactly these ${count} ticks. Use a backfill instead.`,
+  )
+}
+
+/** Lists the ticks after `fromMs` and up to `toMs`. */
+function listTicks({ ticks }: IndexedJob, fromMs: number, toMs: number): number[] {
+  const times: number[] = []
+  for (let ms = ticks.next(fromMs); ms !== undefined && ms <= toMs; ms = ticks.next(ms))
+    if (times.push(ms) > BACKFILL_MAX)
       throw invalidArgument(
         `A backfill supports at most ${BACKFILL_MAX} ticks. Choose a shorter period.`,
       )
-    const run = `${runName(tickMs)}-${suffix}`
-    const fields = { run, scheduledMs: tickMs, dueMs: nowMs, cause: 'backfill' } as const
-    const overrides = { overlap, ...(data !== undefined && { data }) }
-    for (const lane of lanes) records.push({ ...createWaitingRun(job, lane, fields), ...overrides })
-  }
-  await writeAll(client, keys, { job, revision }, records, options)
-  return count
+  return times
+}
+
+function writeBackfill(
+  client: Keyspace,
+  keys: CronKeys,
+  { lanes, ...read }: ReadJob & { readonly lanes: readonly LaneId[] },
+  ticks: readonly number[],
+  { overlap = 'buffer-all', data, ...options }: TriggerOptions,
+): Promise<void> {
+  const dueMs = client.clock.wall()
+  const suffix = randomId(client.random).toString(16)
+  const overrides = { overlap, ...(data !== undefined && { data }) }
+  const records = ticks.flatMap((scheduledMs) => {
+    const run = `${runName(scheduledMs)}-${suffix}`
+    const fields = { run, scheduledMs, dueMs, cause: 'backfill' } as const
+    return lanes.map((lane) => ({ ...createWaitingRun(read.job, lane, fields), ...overrides }))
+  })
+  return writeAll(client, keys, read, records, options)
 }
 
 /** Reads a job and determines its lanes. The nodes matter only if it runs on several. */

@@ -3,14 +3,14 @@
  * began is still due after it.
  */
 
-import type { PausePeriod, PauseRecord, StoredPause } from './records.js'
+import type { PausePeriod, StoredPause } from './records.js'
 
 /** Number of ended pauses that a record keeps apart. The oldest ones are merged. */
 export const PERIODS_MAX = 8
 
 /** Returns the record that replaces `before`. */
 export function createPauseRecord(
-  change: PauseRecord,
+  change: Omit<StoredPause, 'periods'>,
   before: StoredPause | undefined,
 ): StoredPause {
   if (before === undefined) return { ...change, periods: [] }

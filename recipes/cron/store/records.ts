@@ -133,6 +133,8 @@ export interface StoredPause extends PauseRecord {
    * counts as having begun in 1970.
    */
   readonly periods?: readonly PausePeriod[]
+  /** Set if `pauseOnFailure` began the pause. */
+  readonly isAfterFailure?: true
 }
 
 /**
@@ -167,6 +169,8 @@ export interface RunRecord extends LaneId {
   /** The first and the last 4096 characters that the handler logged. */
   readonly log?: string
   readonly progress?: unknown
+  /** The data of its trigger or backfill. Only a run that has not succeeded keeps it. */
+  readonly data?: unknown
 }
 
 export const memberCodec = json<MemberRecord | AdditionRecord>()

@@ -24,6 +24,7 @@ import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
+import { createStandingOps, toMissed } from '../store/standing.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
 import type { ClaimContext } from './claim-context.js'
@@ -137,9 +138,11 @@ function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string
   const dropped = isStart ? undefined : (series.at(-1) ?? open)
   const state = { by, ...step.state, dropped, ...(isStart && ticks === 0 && { hasStarted: true }) }
   const kept = view.job.value.historyMax === 0 ? [] : series
+  const missed = series.findLast(({ cause }) => cause === 'late')
   return [
     op.put(keys.state(view.id), JSON.stringify(state)),
     ...kept.map((one) => op.put(keys.dropped(view.id, one), JSON.stringify(one))),
+    ...(missed ? createStandingOps(keys, toMissed(view.id, missed)) : []),
   ]
 }
 
@@ -158,15 +161,13 @@ function createEndedRunOps(
   return [...ops, ...createHistoryOps(context, view.job.value.historyMax, record)]
 }
 
-/**
- * Returns the operations that add a run to the history and create the runs that are chained to it.
- */
+/** Returns the operations that store a run in the history and the standing, and its chained runs. */
 export function createHistoryOps(
   context: ClaimContext,
   historyMax: number | undefined,
   record: RunRecord,
 ): Op[] {
-  const ops = createChainedRunOps(context, record)
+  const ops = [...createStandingOps(context.keys, record), ...createChainedRunOps(context, record)]
   if (historyMax === 0) return ops
   return [
     op.put(context.keys.history(record, record.run), JSON.stringify(markHidden(record))),
@@ -185,6 +186,7 @@ function createOrphanRunRecord(
     node: open.node ?? '',
     fencingToken: marker?.createRevision ?? 0,
     ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
+    ...(open.data !== undefined && { data: open.data }),
     ...(outcome === 'cancelled' && open.error !== undefined && { error: open.error }),
   }
 }

@@ -12,7 +12,10 @@ beforeEach(async () => {
 afterEach(() => sim.stop())
 
 const keysOf = async (kind: string) =>
-  (await sim.keys()).filter((key) => key.startsWith(`cron/g/${kind}`))
+  (await sim.keys()).filter(
+    (key) =>
+      key.startsWith(`cron/g/${kind}`) && !(kind === 'history' && key.includes('/standing/')),
+  )
 
 describe('history past its age', () => {
   const ONCE = { name: 'work', runInMs: 0, historyAgeMs: 10_000 }
@@ -65,140 +68,15 @@ describe('history past its age', () => {
   })
 })
 
-describe('the last run and the last success', () => {
-  const MANUAL = { name: 'work', historyAgeMs: 10_000 }
-
-  /** Triggers a run for each letter, which succeeds for `s` and fails for `f`. */
-  async function start(job: CronJob, letters: string) {
-    const a = sim.createNode('a')
-    let count = 0
-    a.cron.handle('work', () => (letters[count++] === 's' ? 0 : Promise.reject(new Error('no'))))
-    await sim.settle(a.cron.start())
-    await sim.put(a, job)
-    await sim.run(100)
-    while (count < letters.length) {
-      await sim.settle(a.cron.trigger('work'))
-      await sim.run(100)
-    }
-    const read = async () =>
-      (await sim.settle(a.cron.history('work', { limit: 100 })))
-        .map(({ outcome }) => outcome[0])
-        .reverse()
-    return { ...a, read }
-  }
-
-  test.each<[string, string, Partial<CronJob>]>([
-    ['ffss', 's', {}],
-    ['sfsff', 'sf', {}],
-    ['fff', 'f', {}],
-    [`fs${'f'.repeat(40)}`, 'sf', {}],
-    [`s${'f'.repeat(40)}s`, 's', {}],
-    ['sf', 'sf', { historyMax: 1 }],
-    ['sf', '', { historyMax: 0 }],
-    ['f', 'f', { runInMs: 0 }],
-    ['fs', '', { runInMs: 0 }],
-  ])('of %s stay as "%s" with %j, until the job is removed', async (letters, kept, options) => {
-    const { cron, worker, read } = await start({ ...MANUAL, ...options }, letters)
-    await sim.run(15_000)
-    expect((await read()).join('')).toBe(kept)
-    const requests = worker.calls.get('Txn')
-    await sim.run(15_000)
-    expect(worker.calls.get('Txn')).toBe(requests)
-    await sim.settle(cron.remove('work'))
-    expect(await keysOf('history')).toEqual([])
-  })
-
-  test('go soon after a later run has replaced them', async () => {
-    const { cron, read } = await start(MANUAL, 'fs')
-    await sim.run(15_000)
-    await sim.settle(cron.trigger('work'))
-    await sim.run(15_000)
-    expect((await read()).join('')).toBe('sf')
-    await sim.settle(cron.trigger('work'))
-    await sim.run(2_000)
-    expect((await read()).join('')).toBe('sf')
-  })
-
-  test('include no old success if a later one follows many failures', async () => {
-    const node = await start({ ...MANUAL, historyAgeMs: 60_000 }, 's')
-    const { cron, read } = node
-    await sim.run(40_000)
-    for (let i = 0; i < 40; i++) await sim.settle(cron.trigger('work')).then(() => sim.run(100))
-    cron.handle('other', () => {})
-    await sim.put(node, { ...MANUAL, historyAgeMs: 60_000, handler: 'other' })
-    await sim.run(100)
-    await sim.settle(cron.trigger('work'))
-    await sim.run(30_000)
-    expect((await read()).join('')).toBe(`${'f'.repeat(40)}s`)
-  })
-
-  test.each<Partial<CronJob>>([{ runInMs: 30_000 }, { schedule: '0 * * * * *', runsMax: 2 }])(
-    'stay during the final run of a job with %j, which then fails',
-    async (options) => {
-      const a = sim.createNode('a')
-      let count = 0
-      a.cron.handle('work', async () => {
-        if (count++ === 0) return
-        await sim.sleep(a.worker, 5_000)
-        throw new Error('no')
-      })
-      await sim.settle(a.cron.start())
-      await sim.put(a, { ...MANUAL, ...options })
-      if (options.runInMs) await sim.settle(a.cron.trigger('work'))
-      await sim.run(150_000)
-      const runs = await sim.settle(a.cron.history('work'))
-      expect(runs.map(({ outcome }) => outcome)).toEqual(['failure', 'success'])
-    },
-  )
-
-  test.each([1e7, 0])('go when a job with runInMs %i gets removeWhenDone', async (runInMs) => {
-    const node = await start({ ...MANUAL, runInMs }, 'sf')
-    await sim.run(15_000)
-    await sim.put(node, { ...MANUAL, runInMs: 1e7, removeWhenDone: true })
-    await sim.run(2_000)
-    expect(await node.read()).toEqual([])
-  })
-
-  test.each(['runAtMs', '@at'])('go when a paused job passes its %s', async (kind) => {
-    const runAtMs = Math.ceil(sim.wallMs / 1_000) * 1_000 + 30_000
-    const schedule = `@at ${new Date(runAtMs).toISOString().replace('.000', '')}`
-    const job = kind === '@at' ? { schedule } : { runAtMs }
-    const { cron, read } = await start({ ...MANUAL, ...job }, 's')
-    await sim.settle(cron.pause({ job: 'work' }))
-    await sim.run(15_000)
-    expect(await read()).toEqual(['s'])
-    await sim.run(20_000)
-    expect(await read()).toEqual([])
-  })
-
-  describe.each([1, 'all'] as const)('after backfills on %s nodes', (nodes) => {
-    test.each([
-      ['fs', 'success'],
-      ['fffffffs', 'success'],
-      ['sssssssf', 'failure'],
-    ])('of %s include the %s of the last one', async (letters, outcome) => {
-      const a = sim.createNode('a')
-      const ticks: number[] = []
-      a.cron.handle('work', ({ scheduledMs }) => {
-        if (letters[ticks.push(scheduledMs) - 1] === 'f') throw new Error('no')
-      })
-      await sim.settle(a.cron.start())
-      await sim.put(a, { ...MANUAL, schedule: '@every 60s', nodes })
-      await sim.until('the tick has run', () => ticks.length > 0)
-      for (let i = 1; i < letters.length; i++) {
-        await sim.run(200)
-        await sim.settle(a.cron.backfill('work', ticks[0]! - 1, ticks[0]!))
-      }
-      await sim.run(20_000)
-      const runs = await sim.settle(a.cron.history('work'))
-      expect(new Set(runs.map((run) => run.outcome))).toEqual(new Set(['success', outcome]))
-    })
-  })
-
-  test('stay when more than historyMax runs have failed', async () => {
-    const { read } = await start({ name: 'work', historyMax: 2 }, `ss${'f'.repeat(30)}`)
-    expect((await read()).join('')).toMatch(/^sf{2,4}$/)
-  })
+test('a full history keeps the runs that ended last, whatever their scheduled times', async () => {
+  const a = await sim.startNode('a', { work: 0 })
+  await sim.put(a, { name: 'work', schedule: '0 0 1 1 *', historyMax: 5 })
+  for (let i = 0; i < 5; i++) await sim.settle(a.cron.trigger('work'))
+  await sim.run(1_000)
+  await sim.settle(a.cron.backfill('work', Date.UTC(2001, 0), Date.UTC(2006, 0)))
+  await sim.run(1_000)
+  const runs = await sim.settle(a.cron.history('work'))
+  expect(runs.map(({ cause }) => cause)).toEqual(Array(5).fill('backfill'))
 })
 
 describe('a job with removeWhenDone', () => {

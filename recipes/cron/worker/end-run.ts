@@ -174,7 +174,8 @@ function createFinalOps(context: ClaimContext, job: JobRecord, record: RunRecord
   const { outcome, endedMs: atMs, run, error = outcome } = record
   const isFailure = outcome === 'failure' || outcome === 'timeout'
   if (job.pauseOnFailure !== true || !isFailure) return ops
-  const change = { paused: true, note: `Run ${run} failed: ${error}`, by: record.node, atMs }
+  const note = `Run ${run} failed: ${error}`
+  const change = { paused: true, note, by: record.node, atMs, isAfterFailure: true } as const
   const [before] = context.index.pausesFor(job.name)
   const key = context.keys.pause(job.name)
   const put = op.put(key, JSON.stringify(markHidden(createPauseRecord(change, before?.value))))

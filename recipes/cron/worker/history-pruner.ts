@@ -25,7 +25,7 @@ import { createLaneView } from './lane-view.js'
 import type { LocalHistory, LocalJob } from './local-job.js'
 
 /** Upper bounds on the jobs and on the runs that one request examines. */
-const BATCH_JOBS_MAX = 64
+const BATCH_JOBS_MAX = 40
 const BATCH_RUNS_MAX = 256
 /** Number of runs by which a history may exceed `historyMax` before it is pruned. */
 const EXCESS_RUNS_MAX = 8
@@ -56,9 +56,7 @@ export class HistoryPruner {
   countRun({ history }: LocalJob): void {
     if (history === undefined) return
     history.runs++
-    // The run may replace one that is already too old.
-    const waitMs = history.spared ? toExpiryDelayMs(history) : history.historyAgeMs
-    history.dueMs = Math.min(history.dueMs, this.#getWallMs() + waitMs)
+    history.dueMs = Math.min(history.dueMs, this.#getWallMs() + history.historyAgeMs)
   }
 
   /**
@@ -88,25 +86,11 @@ export class HistoryPruner {
     const excess = history.runs - historyMax
     const isTooLong = historyMax > 0 && excess >= Math.min(historyMax, EXCESS_RUNS_MAX)
     const isNewlyDone = done !== undefined && done.revision !== history.doneRevision
-    const { spared } = history
-    const mayEnd = spared?.hasEnded === false
-    const maySpareLess =
-      spared !== undefined &&
-      (spared.revision !== job.modRevision || (mayEnd && hasRunAllTicks(index, job, wallMs)))
-    if (wallMs < history.dueMs && !isTooLong && !isNewlyDone && !maySpareLess) {
-      if (!mayEnd) return history.dueMs
-      // Nothing else looks at a paused job when its last tick passes.
-      const delayMs = toExpiryDelayMs(history)
-      const tickMs = Math.max(job.ticks.next(wallMs - delayMs) ?? FOREVER, wallMs)
-      return Math.min(history.dueMs, tickMs + delayMs)
-    }
-    const needsAll = history.dueMs === 0 || spared !== undefined
-    const expected = needsAll ? FOREVER : Math.max(0, done ? history.runs : excess)
+    if (wallMs < history.dueMs && !isTooLong && !isNewlyDone) return history.dueMs
+    const expected = history.dueMs === 0 ? FOREVER : Math.max(0, done ? history.runs : excess)
     const limit = Math.min(expected + 2, PRUNED_RUNS_MAX)
-    const hasEnded = hasRunAllTicks(index, job, wallMs)
-    this.#requests.push({ job, hasEnded, done, history, limit, lanes: assignment.lanes })
+    this.#requests.push({ job, done, history, limit, lanes: assignment.lanes })
     history.runs = 0
-    history.spared &&= { revision: job.modRevision, hasEnded }
     history.dueMs = FOREVER
     history.doneRevision = done?.revision ?? 0
     history.isPruning = true
@@ -129,17 +113,21 @@ export class HistoryPruner {
       let results: PruneResult[] | undefined
       try {
         if (!(await this.#hasFurtherLanes(batch)))
-          results = await pruneHistories(client, keys, batch, this.#getWallMs())
+          results = await pruneHistories(
+            client,
+            keys,
+            this.#context.index,
+            batch,
+            this.#getWallMs(),
+          )
       } catch (error) {
         // The session reports an outage.
         if (!isTransient(error) && !isOutcomeUnknown(error)) reports.reportError(error)
       }
       const wallMs = this.#getWallMs()
-      for (const [i, { job, history, hasEnded }] of batch.entries()) {
+      for (const [i, { job, history }] of batch.entries()) {
         const { runs, dueMs } = results?.[i] ?? { runs: 0, dueMs: wallMs + RETRY_MS }
         const earliestMs = wallMs + toExpiryDelayMs(history)
-        const state = { revision: job.modRevision, hasEnded }
-        if (results) history.spared = results[i]!.hasSpared ? state : undefined
         history.runs += runs
         history.dueMs = dueMs === 0 ? 0 : Math.min(history.dueMs, Math.max(dueMs, earliestMs))
         history.isPruning = false
@@ -170,22 +158,8 @@ export class HistoryPruner {
   }
 }
 
-function toExpiryDelayMs({
-  historyAgeMs = DEFAULTS.historyAgeMs,
-}: {
-  historyAgeMs?: number
-}): number {
+function toExpiryDelayMs({ historyAgeMs }: LocalHistory): number {
   return Math.min(historyAgeMs / 8, EXPIRY_DELAY_MS_MAX)
-}
-
-/** False for a job that never had ticks, because other jobs or calls start its runs. */
-function hasRunAllTicks(index: LiveIndex, { value, ticks }: IndexedJob, wallMs: number): boolean {
-  const { name, schedule, runAtMs, after, runsMax = FOREVER } = value
-  if ((schedule ?? runAtMs) === undefined || after !== undefined) return false
-  if (index.lanesOf(name).some(({ openRuns }) => openRuns.size > 0)) return false
-  const isAtLimit = index.lanesOf(name).some(({ state }) => (state?.value.ticks ?? 0) >= runsMax)
-  // A tick that has just come due has no run yet.
-  return isAtLimit || ticks.next(wallMs - toExpiryDelayMs(value)) === undefined
 }
 
 /** Returns the state of a job with `runAtMs` if none of its lanes has anything left to run. */

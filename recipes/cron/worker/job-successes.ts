@@ -1,48 +1,39 @@
-/** Reads when jobs last succeeded, for metrics. The history has that, whichever node ran the job. */
+/** Reads when jobs last succeeded, for metrics. Their standing has that, whichever node ran the job. */
 
-import { op, type RangeResult } from '../../../client/index.js'
+import { op, type RangeResult, type TxnResult } from '../../../client/index.js'
 import type { JobSuccess } from '../../../client/internal.js'
 import { Slices } from '../../core/slices.js'
-import { findOpenSeries } from '../store/dropped-ticks.js'
-import { readRunEnd } from '../store/history.js'
 import { DEFAULTS } from '../store/job.js'
 import type { IndexedJob } from '../store/live-index.js'
 import { listPeriods } from '../store/pause-record.js'
+import { findStanding, listStandingReads, type Standing } from '../store/standing.js'
 import { excludePeriods } from '../store/ticks.js'
 import type { ClaimContext } from './claim-context.js'
 
 /** Upper bound on the jobs of one node, which one transaction reads. */
 const JOBS_MAX = 100
-/** Upper bound on the runs that are read of a job whose last run has not succeeded. */
-const RUNS_MAX = 200
 const REQUEST = { timeoutMs: 2_000 } as const
-const NEWEST = { sort: 'key', order: 'descending' } as const
 
 /** Reads the jobs for which this node is responsible, except for those with a shared handler. */
 export async function readSuccesses(context: ClaimContext): Promise<JobSuccess[]> {
-  const { client, keys } = context
+  const { client, keys, index } = context
   const jobs = await listOwnJobs(context)
   if (jobs.length === 0) return []
-  const toRange = ({ value }: IndexedJob) => ({ prefix: keys.historyPrefix(value.name) })
-  const reads = jobs.map((job) => op.get(toRange(job), { ...NEWEST, limit: 1 }))
+  const reads = jobs.map(({ value }) => {
+    const success = listStandingReads(keys, value.name, value.nodes).map(([range, options]) =>
+      op.get(range, options),
+    )
+    return op.txn({ success })
+  })
   const txn = client.txn().then(...reads)
   const { responses } = await txn.commit(REQUEST)
-  const successes: JobSuccess[] = []
-  for (const [i, job] of jobs.entries()) {
-    let { kvs, more } = responses[i] as RangeResult
-    if (more && !readRunEnd(kvs[0]!).isSuccess)
-      ({ kvs } = await client.kv.getAll(toRange(job), { ...NEWEST, ...REQUEST, limit: RUNS_MAX }))
-    const runs = kvs.map(readRunEnd)
-    const atMs = runs.find(({ isSuccess }) => isSuccess)?.endedMs
-    const failedMs = runs.findLast(({ isFailure }) => isFailure)?.scheduledMs
-    const afterMs = atMs ?? findLatestUnknownSuccessMs(context, job, failedMs)
-    successes.push({
-      handler: job.value.name,
-      atMs,
-      overdueMs: measureOverdueMs(context, job, afterMs),
-    })
-  }
-  return successes
+  return jobs.map((job, i) => {
+    const [stored, newest] = (responses[i] as TxnResult).responses as readonly RangeResult[]
+    const standing = findStanding(keys, index, job, stored!.kvs, newest!.kvs)
+    const atMs = standing.success?.endedMs
+    const afterMs = atMs ?? findLatestUnknownSuccessMs(context, job, standing)
+    return { handler: job.value.name, atMs, overdueMs: measureOverdueMs(context, job, afterMs) }
+  })
 }
 
 async function listOwnJobs({ client, index, node }: ClaimContext): Promise<IndexedJob[]> {
@@ -58,20 +49,17 @@ async function listOwnJobs({ client, index, node }: ClaimContext): Promise<Index
 }
 
 /**
- * Returns the latest time at which a job may have succeeded, if its history has no success.
- * A stored history may have lost its last success by age, so the job may have had one.
- *
- * @param failedMs when the oldest failed run of the history was due.
+ * Returns the latest time at which a job may have succeeded, if no success is stored. Before 0.7, a
+ * success was forgotten with the history.
  */
 function findLatestUnknownSuccessMs(
   { client, index }: ClaimContext,
   { value: { name, historyAgeMs = DEFAULTS.historyAgeMs } }: IndexedJob,
-  failedMs = Number.POSITIVE_INFINITY,
+  { failure, missed }: Standing,
 ): number {
-  let dueMs = Math.min(failedMs, client.clock.wall() - historyAgeMs)
-  for (const { state, openRuns } of index.lanesOf(name)) {
-    const dropped = findOpenSeries(state?.value)
-    if (dropped?.cause === 'late') dueMs = Math.min(dueMs, dropped.fromMs)
+  let dueMs = client.clock.wall() - historyAgeMs
+  dueMs = Math.min(dueMs, failure?.scheduledMs ?? dueMs, missed?.fromMs ?? dueMs)
+  for (const { openRuns } of index.lanesOf(name)) {
     for (const { value } of openRuns.values()) dueMs = Math.min(dueMs, value.scheduledMs)
   }
   return dueMs - 1

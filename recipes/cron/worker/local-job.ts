@@ -27,8 +27,6 @@ export interface LocalHistory {
   runs: number
   /** When to prune it, in milliseconds since 1970. 0 if the last request left runs unexamined. */
   dueMs: number
-  /** Set while runs stay beyond the limits: the job's revision then, and whether it had ended. */
-  spared?: { readonly revision: number; readonly hasEnded: boolean } | undefined
   /** `DoneJob.revision` of the last attempt to remove the job. */
   doneRevision: number
   isPruning: boolean

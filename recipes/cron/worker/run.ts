@@ -161,7 +161,7 @@ export class Run {
 
   /** Describes the attempt, once the handler has returned or was abandoned. */
   createRecord(): RunRecord {
-    const { job, lane, run, scheduledMs, cause, attempt } = this.open
+    const { job, lane, run, scheduledMs, cause, attempt, data } = this.open
     const reason = this.isLost ? 'lost' : this.#stop && OUTCOMES[this.#stop.cause]
     const thrown = this.#thrown ?? (reason === 'timeout' && this.#stop)
     const failure = thrown && recordFailure(thrown.error)
@@ -179,6 +179,7 @@ export class Run {
       node: this.#deps.context.node,
       fencingToken: this.fencingToken,
       ...(failure && { error: formatFailure(failure), failure }),
+      ...((reason || failure) && data !== undefined && { data }),
       ...(log !== undefined && { log }),
       ...(progress !== undefined && { progress }),
     }

@@ -3,6 +3,7 @@
 import { formatDate } from '../../../client/internal.js'
 import { DROP_CAUSES } from '../../cron/store/dropped-ticks.js'
 import type { RunOutcome } from '../../cron/store/records.js'
+import { toRowId } from '../../cron/store/rows.js'
 import type { JobSummary } from '../summaries.js'
 import { countOf, describeDropped, formatSpan } from '../wording.js'
 import type { Verdict } from './report.js'
@@ -12,15 +13,16 @@ const HUNG_MS = { min: 60_000, withoutSuccess: 300_000 }
 const RETRYING_FAILURES_MIN = 2
 const TRIGGER = "Run it now with 'conclave cron trigger <job>'."
 const READ_HISTORY =
-  "Read 'conclave cron history <job>', fix the cause, and trigger the job again. Remove the job if it is obsolete."
+  "Read 'conclave cron history <job>', and fix the cause, or remove the job if it is obsolete."
 const ORPHAN = 'No running instance declares it.'
 const ORPHAN_REMEDY = "Start its service, or remove the job with 'conclave cron rm <job>'."
 
 const REMEDIES: Partial<Record<RunOutcome, string>> = {
   failure: READ_HISTORY,
   timeout: `${READ_HISTORY} If it needs more time, raise handlerTimeoutMs.`,
-  lost: `${TRIGGER} To have such a run repeated, set recover: 'rerun'.`,
-  aborted: `${TRIGGER} To have such a run repeated, set recover: 'rerun'. To let it finish, raise closeTimeoutMs.`,
+  lost: "To have such a run repeated, set recover: 'rerun'.",
+  aborted:
+    "To have such a run repeated, set recover: 'rerun'. To let it finish, raise closeTimeoutMs.",
 }
 
 /** Returns the problems of a job. A later success ends those of a past tick. */
@@ -29,6 +31,7 @@ export function findJobProblems(job: JobSummary, nowMs: number): (Verdict | fals
     checkDue,
     checkLastRun,
     checkMissed,
+    checkPause,
     checkHanging,
     checkRetries,
     checkStranded,
@@ -72,17 +75,32 @@ function checkLastRun({ last }: JobSummary): Verdict | false {
     detail: isAborted
       ? `It was still running when ${node} shut down, as in a deploy.`
       : (error ?? `It ran on ${node}.`),
-    remedy,
+    remedy: `${remedy} ${adviseRerun(last)}`,
   }
 }
 
-function checkMissed({ dropped }: JobSummary): Verdict | false {
+function checkMissed({ missed }: JobSummary): Verdict | false {
   return (
-    dropped?.cause === 'late' && {
+    missed !== undefined && {
       severity: 'warning',
-      problem: `missed ${countOf(dropped.count, 'tick')}`,
-      detail: describeDropped(dropped, formatDate),
-      remedy: `${TRIGGER} ${DROP_CAUSES.late.remedy}`,
+      problem: `missed ${countOf(missed.count, 'tick')}`,
+      detail: describeDropped(missed, formatDate),
+      remedy: `${DROP_CAUSES.late.remedy} ${adviseRerun(missed)}`,
+    }
+  )
+}
+
+function adviseRerun(row: Parameters<typeof toRowId>[0]): string {
+  return `Make up for it with 'conclave cron rerun <job> ${toRowId(row)}', or trigger the job.`
+}
+
+function checkPause({ isPausedByFailure, paused }: JobSummary): Verdict | false {
+  return (
+    isPausedByFailure === true && {
+      severity: 'error',
+      problem: 'paused after a failure',
+      detail: `Its option pauseOnFailure has stopped its ticks. ${paused?.note}`,
+      remedy: "Fix the cause, and run 'conclave cron resume <job>'.",
     }
   )
 }

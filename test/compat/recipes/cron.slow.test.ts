@@ -82,8 +82,8 @@ onServers((server) => {
     )
     await cron.put({ ...job, name: 'first', runInMs: 0 })
     await cron.start()
-    // The node, and the record and the counter of each job that stays, and the last run of each follower.
-    const isTidy = async () => ran.length >= 601 && (await client.kv.count('many/')) === 903
+    // The node, and the record, the counter and the last success of each job that stays.
+    const isTidy = async () => ran.length >= 601 && (await client.kv.count('many/')) === 904
     await waitFor('the history to expire', isTidy)
     expect([ran.length, new Set(ran).size, errors]).toEqual([601, 601, []])
     expect(await cron.jobs()).toHaveLength(301)

@@ -60,7 +60,14 @@ describeReleased('the jobs of a service', () => {
         { waiting: 1 },
         { paused: undefined },
       ])
-      expect(await read(await declare(second))).toMatchObject(written)
+      const current = await declare(second)
+      expect(await read(current)).toMatchObject(written)
+      const inspector = await inspect(to, second)
+      const readStanding = () =>
+        Promise.all(
+          ['done', 'failed', 'slow'].map(async (name) => (await inspector.job(name)).last?.outcome),
+        )
+      expect(await readStanding()).toEqual(['success', 'failure', 'timeout'])
     })
   })
 

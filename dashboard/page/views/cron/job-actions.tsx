@@ -1,12 +1,12 @@
 /** The buttons of a job. */
 
+import { toRowId } from '../../../../recipes/cron/store/rows.js'
 import { Action } from '../../components/action.js'
 import type { Data } from '../../state/api.js'
 import { go, linkTo } from '../../state/route.js'
+import { formatNumber, formatTime } from '../../text/format.js'
 import { toLocalInput } from '../../text/local-input.js'
 import { PauseAction } from './pauses.js'
-
-const HOUR_MS = 3_600_000
 
 /** Trigger, pause or resume, backfill and remove. */
 export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) {
@@ -46,7 +46,7 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
             it has run for that time. The limit is 1,000 runs. Times are in your time zone.
           </p>
           {idle}
-          <TimeInput label="After" name="from" ms={nowMs - HOUR_MS} />
+          <TimeInput label="After" name="from" />
           <TimeInput label="Up to" name="to" ms={nowMs} />
         </Action>
       )}
@@ -67,18 +67,44 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
   )
 }
 
-/** Cancels one run or, without `run`, all that have started. */
-export function CancelAction({ name, run }: { name: string; run?: string }) {
+type Row = Data<'runs'>['items' | 'dropped'][number]
+
+/** Runs exactly a failed or missed row of the history again. */
+export function RerunAction({ name, row }: { name: string; row: Row }) {
+  const id = toRowId(row)
+  const first = formatTime('fromMs' in row ? row.fromMs : row.scheduledMs)
+  const times =
+    'fromMs' in row && row.count > 1
+      ? `the ${formatNumber(row.count)} ticks from ${first} to ${formatTime(row.toMs)}`
+      : first
   return (
     <Action
-      label={run ? 'Cancel run' : 'Cancel retries'}
+      label="Run again"
+      action="rerunJob"
+      params={{ name, id }}
+      question={`Run ${row.lane ? `the part '${row.lane}' of ` : ''}'${name}' for ${times}?`}
+      command={{ words: ['cron', 'rerun'], names: [name, id] }}
+    >
+      <p>The handler gets the original scheduled time, and the data of a trigger.</p>
+    </Action>
+  )
+}
+
+/** Cancels one run or, without `run`, all that have started and all backfills. */
+export function CancelAction({ name, run, label }: { name: string; run?: string; label: string }) {
+  return (
+    <Action
+      label={label}
       action="cancelRun"
       params={{ name, run }}
-      question={`Cancel the run of '${name}'?`}
+      question={`Cancel the ${run ? 'run' : 'active runs and backfills'} of '${name}'?`}
       command={{ words: ['cron', 'cancel'], names: [name] }}
       isDestructive
     >
-      <p>Its signal aborts, and it is not retried. Later ticks run as usual.</p>
+      <p>
+        The signal of an active run aborts, and it is not retried. The waiting runs of a backfill
+        are dropped. Triggers and later ticks run as usual.
+      </p>
     </Action>
   )
 }
@@ -87,11 +113,17 @@ function toUtc(localInput = ''): string {
   return new Date(localInput).toJSON() ?? ''
 }
 
-function TimeInput({ label, name, ms }: { label: string; name: string; ms: number }) {
+function TimeInput({ label, name, ms }: { label: string; name: string; ms?: number }) {
   return (
     <label>
       {label}
-      <input type="datetime-local" name={name} step={1} defaultValue={toLocalInput(ms)} required />
+      <input
+        type="datetime-local"
+        name={name}
+        step={1}
+        defaultValue={ms === undefined ? '' : toLocalInput(ms)}
+        required
+      />
     </label>
   )
 }

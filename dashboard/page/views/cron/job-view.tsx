@@ -5,7 +5,7 @@ import { Callout, Card, Empty, Facts, Loaded, View } from '../../components/layo
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
 import { formatNumber, formatTime } from '../../text/format.js'
-import { CancelAction, JobActions } from './job-actions.js'
+import { CancelAction, JobActions, RerunAction } from './job-actions.js'
 import { JobState, Outcome } from './job-state.js'
 import { PauseAction, PauseNotice } from './pauses.js'
 import { linkToRun, RunDetails } from './run-details.js'
@@ -13,7 +13,8 @@ import { Runs } from './runs.js'
 import { Schedule } from './schedule.js'
 import './cron.css'
 import { DROP_CAUSES } from '../../../../recipes/cron/store/dropped-ticks.js'
-import { describeDropped } from '../../../../recipes/inspect/wording.js'
+import { isRepairable } from '../../../../recipes/cron/store/rows.js'
+import { countOf, describeDropped } from '../../../../recipes/inspect/wording.js'
 
 type Job = Data<'job'>
 
@@ -47,7 +48,7 @@ export function JobView({ name }: { name: string }) {
 }
 
 function Notices({ job }: { job: Job }) {
-  const { paused, isJobPaused, group, groupPause, last, dropped, retrying } = job
+  const { paused, isJobPaused, group, groupPause, last, dropped, retrying, backfilling } = job
   return (
     <>
       {isJobPaused && paused && <PauseNotice subject="The job" pause={paused} />}
@@ -58,7 +59,12 @@ function Notices({ job }: { job: Job }) {
       )}
       {dropped?.cause === 'late' && (
         <Callout tone="warn">
-          {describeDropped(dropped, formatTime)} {DROP_CAUSES.late.remedy}
+          <div class="row">
+            <p>
+              {describeDropped(dropped, formatTime)} {DROP_CAUSES.late.remedy}
+            </p>
+            <RerunAction name={job.name} row={dropped} />
+          </div>
         </Callout>
       )}
       {retrying && (
@@ -67,16 +73,27 @@ function Notices({ job }: { job: Job }) {
             <p>
               A run is being retried: <Name text={retrying.error} />
             </p>
-            <CancelAction name={job.name} />
+            <CancelAction name={job.name} label="Cancel retries" />
           </div>
         </Callout>
       )}
-      {last?.error && (
+      {backfilling && (
+        <Callout tone="warn">
+          <div class="row">
+            <p>A backfill has {countOf(backfilling, 'waiting run')}.</p>
+            <CancelAction name={job.name} label="Stop backfill" />
+          </div>
+        </Callout>
+      )}
+      {last && isRepairable(last) && (
         <Callout tone="bad">
-          <p>
-            The last run failed: <Name text={last.error} /> ·{' '}
-            <a href={linkToRun(last)}>Stack and log</a>
-          </p>
+          <div class="row">
+            <p>
+              The last run failed: <Name text={last.error ?? last.outcome} /> ·{' '}
+              <a href={linkToRun(last)}>Stack and log</a>
+            </p>
+            <RerunAction name={job.name} row={last} />
+          </div>
         </Callout>
       )}
     </>
@@ -98,7 +115,7 @@ function JobFacts({ job }: { job: Job }) {
         ) : (
           'none'
         ),
-        'Skipped for overlap': formatNumber(skipped),
+        Skipped: formatNumber(skipped),
         Missed: formatNumber(missed),
       }}
     />

@@ -1,7 +1,8 @@
 /** The runs of a job, as a timeline by instance and as a table. */
 
 import type { ComponentChildren } from 'preact'
-import { DROP_CAUSES, type DroppedTicks } from '../../../../recipes/cron/store/dropped-ticks.js'
+import { DROP_CAUSES } from '../../../../recipes/cron/store/dropped-ticks.js'
+import { isRepairable } from '../../../../recipes/cron/store/rows.js'
 import { mergeHistory } from '../../../../recipes/inspect/wording.js'
 import { Badge, Muted, Name, When } from '../../components/inline.js'
 import { Card, Empty, Loaded } from '../../components/layout.js'
@@ -11,14 +12,14 @@ import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
 import { route } from '../../state/route.js'
 import { abbreviate, formatClock, formatSpan, formatTime } from '../../text/format.js'
-import { CancelAction } from './job-actions.js'
+import { CancelAction, RerunAction } from './job-actions.js'
 import { Dropped, Outcome, toTone } from './job-state.js'
 import { linkToRun } from './run-details.js'
 
 type Active = Data<'job'>['running'][number]
 type Run = Data<'runs'>['items'][number] | Active
 
-type Row = Run | DroppedTicks
+type Row = Run | Data<'runs'>['dropped'][number]
 
 const DAY_MS = 86_400_000
 
@@ -59,7 +60,17 @@ function RunTable({ name, rows, nowMs }: { name: string; rows: Row[]; nowMs: num
           const time = <time>{formatTime('fromMs' in row ? row.fromMs : row.scheduledMs)}</time>
           return 'outcome' in row ? <a href={linkToRun(row)}>{time}</a> : time
         },
-        Outcome: (row) => ('fromMs' in row ? <Dropped {...row} /> : <RunBadges run={row} />),
+        Outcome: (row) => (
+          <>
+            {'fromMs' in row ? <Dropped {...row} /> : <RunBadges run={row} />}{' '}
+            {row.lane && (
+              <Badge>
+                part <Name text={row.lane} />
+              </Badge>
+            )}{' '}
+            {'isRepaired' in row && <Badge tone="good">repaired</Badge>}
+          </>
+        ),
         Instance: ofRun(({ node }) => <Name text={node} />),
         Started: ofRun(({ startedMs }) => <When ms={startedMs} />),
         Took: ofRun(
@@ -76,10 +87,10 @@ function RunTable({ name, rows, nowMs }: { name: string; rows: Row[]; nowMs: num
           ) : (
             'error' in row && <Name text={abbreviate(row.error ?? '')} />
           ),
-        _Actions: ofRun(
-          (run) =>
-            !('outcome' in run || run.isCancelled) && <CancelAction name={name} run={run.run} />,
-        ),
+        _Actions: (row) =>
+          'outcome' in row || 'fromMs' in row
+            ? isRepairable(row) && !row.isRepaired && <RerunAction name={name} row={row} />
+            : !row.isCancelled && <CancelAction name={name} run={row.run} label="Cancel run" />,
       }}
     />
   )

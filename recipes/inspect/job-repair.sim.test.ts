@@ -1,0 +1,69 @@
+/** A row of a job's history can be run again, and a backfill can be stopped. */
+
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { CronSimulation } from '../../test/support/simulated-cluster/cron-simulation.js'
+import { readFindingLines } from '../../test/support/simulated-cluster/findings.js'
+import { toRowId } from '../cron/store/rows.js'
+import { Inspector } from '../index.js'
+
+let sim: CronSimulation
+
+beforeEach(async () => {
+  sim = await CronSimulation.start()
+})
+afterEach(() => sim.stop())
+
+test('a rerun runs exactly the missed ticks, and repairs their row', async () => {
+  const a = sim.createNode('a', { work: 0 })
+  const inspector = new Inspector(a.worker.client)
+  await sim.put(a, {
+    name: 'work',
+    schedule: '* * * * * *',
+    endMs: sim.wallMs + 5_000,
+    graceMs: 1_000,
+  })
+  await sim.run(10_000)
+  await sim.settle(a.cron.start())
+  await sim.run(1_000)
+  const row = (await sim.settle(inspector.runs('work'))).dropped[0]!
+  expect(await sim.settle(readFindingLines(a.worker.client))).toEqual([
+    expect.stringContaining(toRowId(row)),
+  ])
+  await sim.settle(inspector.rerun('work', toRowId(row)))
+  await sim.run(1_000)
+  expect(sim.ticks('work')).toEqual(
+    Array.from({ length: row.count }, (_, i) => row.fromMs / 1_000 + i),
+  )
+  expect((await sim.settle(inspector.runs('work'))).dropped).toEqual([{ ...row, isRepaired: true }])
+  expect(await sim.settle(readFindingLines(a.worker.client))).toEqual([])
+  expect((await sim.failure(inspector.rerun('work', 'other'))).code).toBe('not-found')
+})
+
+test('cancel drops the waiting runs of a backfill, and keeps a waiting trigger', async () => {
+  const a = await sim.startNode('a', { work: 1_000 })
+  await sim.put(a, { name: 'work', schedule: '0 0 1 1 *' })
+  await sim.settle(a.cron.backfill('work', Date.UTC(1971, 0), Date.UTC(2024, 0)))
+  await sim.run(100)
+  await sim.settle(a.cron.trigger('work'))
+  expect(await sim.settle(a.cron.cancel('work'))).toBe(53)
+  await sim.run(5_000)
+  const runs = await sim.settle(a.cron.history('work'))
+  expect(runs.map(({ cause, outcome }) => `${cause} ${outcome}`)).toEqual([
+    'trigger success',
+    'backfill cancelled',
+  ])
+})
+
+test('a job that pauseOnFailure has stopped is a finding until it is resumed', async () => {
+  const a = sim.createNode('a')
+  a.cron.handle('work', ({ data }) => data && Promise.reject(new Error('no')))
+  await sim.settle(a.cron.start())
+  await sim.put(a, { name: 'work', pauseOnFailure: true })
+  for (const data of [true, false]) await sim.settle(a.cron.trigger('work', { data }))
+  await sim.run(1_000)
+  expect(await sim.settle(readFindingLines(a.worker.client))).toEqual([
+    expect.stringContaining('paused after a failure'),
+  ])
+  await sim.settle(a.cron.resume({ job: 'work' }))
+  expect(await sim.settle(readFindingLines(a.worker.client))).toEqual([])
+})
