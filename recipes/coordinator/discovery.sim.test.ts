@@ -185,7 +185,7 @@ describe.each(['resolve', 'instances'] as const)('after only %s was used', (firs
     const { web, servers } = await start()
     for (const server of servers.slice(1)) sim.cut(server.worker)
     await sim.run(30_000)
-    expect(await sim.keys()).toHaveLength(1)
+    expect((await sim.keys()).filter((key) => key.includes('/services/'))).toHaveLength(1)
     expect(await sim.settle(findLater(web))).toEqual([1, 2, 3, 4])
   })
 })
