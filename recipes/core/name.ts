@@ -37,20 +37,22 @@ function encodePart(part: unknown): string {
 const ESCAPE = /%(25|2F|2C|40)|%u(D[89A-F][\dA-F]{2})/g
 
 /**
- * Returns the name that a segment stands for, with commas between its parts. Returns the segment
- * itself if no name has it, or if those commas would hide where the parts end.
+ * Returns the name that a segment stands for, with commas between its parts. A comma inside one of
+ * several parts stays `%2C`. Returns the segment itself if that text would not lead back to it.
  */
 export function decodeName(segment: string): string {
   if (!segment.includes('%')) return segment
-  const name = segment.replace(ESCAPE, (_, byte, unit) =>
-    String.fromCharCode(Number.parseInt(byte ?? unit, 16)),
+  const name = segment.replace(ESCAPE, (all, byte, unit) =>
+    byte === '2C' && segment.includes(',')
+      ? all
+      : String.fromCharCode(Number.parseInt(byte ?? unit, 16)),
   )
   return listSegments(name).includes(segment) ? name : segment
 }
 
 /** Returns the segments that a text can stand for: as one name, and then as parts between commas. */
 export function listSegments(text: string): string[] {
-  const parts = text.split(',')
+  const parts = text.split(',').map((part) => part.replaceAll('%2C', ','))
   const whole = text === '' ? [] : [encodeName(text)]
   return parts.length === 1 || parts.includes('') ? whole : [...whole, encodeName(parts)]
 }

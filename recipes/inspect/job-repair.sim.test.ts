@@ -39,6 +39,28 @@ test('a rerun runs exactly the missed ticks, and repairs their row', async () =>
   expect((await sim.failure(inspector.rerun('work', 'other'))).code).toBe('not-found')
 })
 
+test('a rerun has the data of its trigger, and is refused if the history lacks that', async () => {
+  const a = sim.createNode('a')
+  const { client } = a.worker
+  const seen: unknown[] = []
+  a.cron.handle('work', ({ data }) => Promise.reject(new Error(`no ${seen.push(data)}`)))
+  await sim.settle(a.cron.start())
+  await sim.put(a, { name: 'work', data: 'usual' })
+  const rerun = (run: string) => new Inspector(client).rerun('work', run)
+  let run = ''
+  for (const options of [{}, { data: 7 }]) {
+    run = await sim.settle(a.cron.trigger('work', options))
+    await sim.run(1_000)
+    await sim.settle(rerun(run))
+    await sim.run(1_000)
+  }
+  expect(seen).toEqual(['usual', 'usual', 7, 7])
+  const key = `cron/g/history/work/${run}`
+  const { data: _, ...as06 } = (await sim.settle(client.kv.get(key)))!.json() as { data: unknown }
+  await sim.settle(client.kv.put(key, JSON.stringify(as06)))
+  expect((await sim.failure(rerun(run))).code).toBe('failed-precondition')
+})
+
 test('cancel drops the waiting runs of a backfill, and keeps a waiting trigger', async () => {
   const a = await sim.startNode('a', { work: 1_000 })
   await sim.put(a, { name: 'work', schedule: '0 0 1 1 *' })

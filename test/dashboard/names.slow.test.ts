@@ -186,6 +186,8 @@ test('a name in parts is found as an array, and with commas', () =>
   withApp(async (app) => {
     const cron = await app.schedule(['eu/daily', 7], NEVER, () => {})
     expect(await cron.next(['eu/daily', 7])).toEqual(await cron.next('eu/daily,7'))
+    await app.schedule(['bob@x', 'a,b'], NEVER, () => {})
+    expect(await inspector.job('bob@x,a%2Cb')).toMatchObject({ name: 'shop/bob@x,a%2Cb' })
     expect(await inspector.job('eu/daily,7')).toMatchObject({ name: 'shop/eu/daily,7' })
   }))
 
@@ -196,3 +198,28 @@ test('a job that is put with percent signs keeps its key and its name', async ()
   expect(listNames(await inspector.jobs())).toEqual(['cron/mails/ann%40example.org'])
   expect((await cron.jobs())[0]!.job.name).toBe('ann%40example.org')
 })
+
+test.each([
+  ['a/b', 'a%2Fb'],
+  ['a%2Fb', 'a/b'],
+])('the job %s is not replaced by %s', async (first, second) => {
+  const cron = new Cron(client, 'mails')
+  await cron.put({ name: first })
+  for (const method of ['put', 'add'] as const)
+    await expect(cron[method]({ name: second })).rejects.toMatchObject({ code: 'already-exists' })
+  expect((await cron.jobs()).map(({ job }) => job.name)).toEqual([first])
+})
+
+test('the error of a cancelled run has the name', () =>
+  withApp(async (app) => {
+    const cron = await app.schedule(
+      'a/b',
+      NEVER,
+      ({ signal }) =>
+        new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
+    )
+    cron.on('started', () => cron.cancel('a/b'))
+    const finished = awaitRun(cron)
+    await cron.trigger('a/b')
+    expect((await finished).error).toContain("'a/b' was cancelled")
+  }))

@@ -58,7 +58,8 @@ test('3000 due jobs start, end and are aborted a few hundred at a time', async (
   expect(counts).toEqual({ started: JOBS, aborted: JOBS, finished: JOBS })
   expect(inTurnMax).toBeLessThan(JOBS / 3)
   expect(countRequests() - requestsBefore).toBeLessThan(2.1 * JOBS)
-  expect(await client.kv.count('cron/many/history/')).toBe(JOBS)
+  // Each job has its run, and how it stands.
+  expect(await client.kv.count('cron/many/history/')).toBe(2 * JOBS)
   client.close()
 })
 

@@ -5,7 +5,7 @@
  * that contains `/` or `@`, or is the name of a job with an escaped segment. Its record then has `spelling`.
  */
 
-import type { Keyspace, RequestOptions } from '../../../client/index.js'
+import { ConclaveError, type Keyspace, type RequestOptions } from '../../../client/index.js'
 import { pickRequestOptions } from '../../../client/internal.js'
 import { checkNotEmpty } from '../../core/checks/names.js'
 import { decodeName, encodeName, listSegments, type Name } from '../../core/name.js'
@@ -14,7 +14,11 @@ import type { CronJob, JobRecord } from './job.js'
 import type { CronKeys } from './keys.js'
 
 /** Returns the name of a job as the user wrote it. */
-export function spellJob({ name, declaration, spelling }: JobRecord): string {
+export function spellJob({
+  name,
+  declaration,
+  spelling,
+}: Pick<JobRecord, 'name' | 'declaration' | 'spelling'>): string {
   return spelling?.name ?? (declaration === undefined ? name : decodeName(name))
 }
 
@@ -54,4 +58,14 @@ export async function withSegments(
   if (name === job.name && after?.job === job.after?.job) return job
   const spelling = { name: job.name, ...(job.after && { after: job.after }) }
   return { ...job, name, ...(after && { after }), spelling }
+}
+
+/** @throws {ConclaveError} `already-exists`: the stored job has the segment of `job`, but another name. */
+export function assertSameJob(job: CronJob, stored: JobRecord): void {
+  const [name, other] = [spellJob(job), spellJob(stored)]
+  if (name !== other && stored.name === job.name)
+    throw new ConclaveError(
+      'already-exists',
+      `The job '${name}' would have the keys of the job '${other}'. Write that name to replace it, or choose another one.`,
+    )
 }

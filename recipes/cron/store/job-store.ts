@@ -17,6 +17,7 @@ import { checkJobZone } from './check-job.js'
 import { jobCodec } from './codecs.js'
 import type { CronJob } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
+import { assertSameJob } from './job-names.js'
 import { createJobRecord } from './job-record.js'
 import { computeCountedUpToMs, hasOtherDelay } from './job-times.js'
 import type { CronKeys } from './keys.js'
@@ -83,8 +84,9 @@ export class JobStore {
         const read = await client.kv.getAll({ from: key, to: `${key}\0` }, request)
         const kv = read.kvs[0] ?? null
         const modRevision = kv?.modRevision ?? 0
-        if (kv !== null && onlyNew) return { isWritten: false, revision: modRevision }
         const stored = kv === null ? undefined : { value: kv.decode(jobCodec), modRevision }
+        if (stored !== undefined) assertSameJob(job, stored.value)
+        if (kv !== null && onlyNew) return { isWritten: false, revision: modRevision }
         // A program that puts a job with an abbreviation at every start must still start.
         if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
         const record = createJobRecord(job, nowMs, stored)

@@ -22,7 +22,7 @@ import { type CronKeys, type LaneId, runName } from './keys.js'
 import type { IndexedJob } from './live-index.js'
 import { noteNode } from './placement.js'
 import { listNodeRanges, readJob } from './read-group.js'
-import type { OpenRunRecord, RunCause, RunRecord } from './records.js'
+import { isRequested, type OpenRunRecord, type RunCause, type RunRecord } from './records.js'
 import { retryUnknownOutcome } from './requests.js'
 import { compareFence, settlePut } from './unanswered-put.js'
 
@@ -103,7 +103,8 @@ export async function backfillRuns(
  * Requests a backfill of exactly the times of a row of the history, in its lane and with its data.
  *
  * @returns the number of times.
- * @throws {ConclaveError} `failed-precondition`: the job no longer has that lane or those ticks.
+ * @throws {ConclaveError} `failed-precondition`: the job no longer has that lane or those ticks,
+ *   or the row does not say which data its run had.
  */
 export async function rerunRow(
   client: Keyspace,
@@ -112,6 +113,11 @@ export async function rerunRow(
   row: RunRecord | DroppedRow,
   options: RequestOptions,
 ): Promise<number> {
+  if ('run' in row && isRequested(row) && row.data === undefined && !row.hasJobData)
+    throw new ConclaveError(
+      'failed-precondition',
+      `The history does not have the data of the run ${row.run}. Trigger the job with that data instead.`,
+    )
   const read = await readLanes(client, keys, name, options)
   const lanes = read.lanes.filter(({ lane }) => !row.lane || lane === row.lane)
   if (lanes.length === 0)

@@ -171,6 +171,19 @@ export interface RunRecord extends LaneId {
   readonly progress?: unknown
   /** The data of its trigger or backfill. Only a run that has not succeeded keeps it. */
   readonly data?: unknown
+  /** Set instead of `data` if such a run had the job's data. */
+  readonly hasJobData?: true
+}
+
+/** Whether a user has asked for the run, and could give it data of its own. */
+export function isRequested({ cause }: { readonly cause: RunCause }): boolean {
+  return cause === 'trigger' || cause === 'backfill'
+}
+
+/** Returns what the record of a run that has not succeeded says about its data. */
+export function noteData(open: OpenRunRecord): Pick<RunRecord, 'data' | 'hasJobData'> {
+  if (open.data !== undefined) return { data: open.data }
+  return isRequested(open) ? { hasJobData: true } : {}
 }
 
 export const memberCodec = json<MemberRecord | AdditionRecord>()

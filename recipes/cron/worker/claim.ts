@@ -24,6 +24,7 @@ import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
+import { noteData } from '../store/records.js'
 import { createStandingOps, toMissed } from '../store/standing.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
@@ -186,7 +187,7 @@ function createOrphanRunRecord(
     node: open.node ?? '',
     fencingToken: marker?.createRevision ?? 0,
     ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
-    ...(open.data !== undefined && { data: open.data }),
+    ...noteData(open),
     ...(outcome === 'cancelled' && open.error !== undefined && { error: open.error }),
   }
 }

@@ -23,6 +23,7 @@ import type { JobRecord } from '../store/job.js'
 import { spellJob } from '../store/job-names.js'
 import { laneName } from '../store/keys.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
+import { noteData } from '../store/records.js'
 import type { ClaimContext } from './claim-context.js'
 import type { JobHandler, RunContext } from './run-context.js'
 import { PROGRESS_LENGTH_MAX, RunProgress } from './run-progress.js'
@@ -161,7 +162,7 @@ export class Run {
 
   /** Describes the attempt, once the handler has returned or was abandoned. */
   createRecord(): RunRecord {
-    const { job, lane, run, scheduledMs, cause, attempt, data } = this.open
+    const { job, lane, run, scheduledMs, cause, attempt } = this.open
     const reason = this.isLost ? 'lost' : this.#stop && OUTCOMES[this.#stop.cause]
     const thrown = this.#thrown ?? (reason === 'timeout' && this.#stop)
     const failure = thrown && recordFailure(thrown.error)
@@ -179,7 +180,7 @@ export class Run {
       node: this.#deps.context.node,
       fencingToken: this.fencingToken,
       ...(failure && { error: formatFailure(failure), failure }),
-      ...((reason || failure) && data !== undefined && { data }),
+      ...((reason || failure) && noteData(this.open)),
       ...(log !== undefined && { log }),
       ...(progress !== undefined && { progress }),
     }
