@@ -1,5 +1,6 @@
 /** Members tell when revisions were written, and say unknown for those that they did not witness. */
 
+import { randomBytes } from 'node:crypto'
 import { afterEach, expect, test } from '@jest/globals'
 import { parseTime, resolveAtFlag } from '../../cli/core/flags/at-flag.js'
 import { silentLog } from '../../client/host/log.js'
@@ -26,7 +27,9 @@ async function ask<T>(
   const { clock, network } = sim!
   const endpoints = [machines].flat().map(({ clientUrl }) => clientUrl)
   const transport = network.createView('client')
-  const client = connect({ endpoints, transport, clock, log: silentLog })
+  // The client starts with its first endpoint.
+  const random = { next: () => 0, bytes: randomBytes }
+  const client = connect({ endpoints, transport, clock, random, log: silentLog })
   return sim!.runUntilSettled(call(client).finally(() => client.close()))
 }
 
