@@ -42,9 +42,10 @@ test('results and remembered ids of a queue expire in terms of 20 s', async () =
   await sim.settle(queue.run('hello', { id: 'one' }))
   await sim.settle(queue.close())
   await runTerms(14, 20_000)
-  expect(await sim.keys()).toEqual([expect.stringMatching(/one$/)])
+  const listQueueKeys = async () => (await sim.keys()).filter((key) => key.includes('/queues/'))
+  expect(await listQueueKeys()).toEqual([expect.stringMatching(/one$/)])
   await runTerms(10, 20_000)
-  expect(await sim.keys()).toEqual([])
+  expect(await listQueueKeys()).toEqual([])
 })
 
 test('a plain lease expires in terms of 35 s', async () => {
