@@ -6,7 +6,7 @@ import type { Locator } from 'playwright-core'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
 import { ACTIONS } from '../../dashboard/api/table.js'
-import { Cron, Queue } from '../../recipes/index.js'
+import { Coordinator, Cron, Queue } from '../../recipes/index.js'
 import { confirm, findRow } from '../support/dashboard/browser.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { describeShop } from './use-shop.js'
@@ -41,7 +41,10 @@ describeShop('under faults', { members: 3 }, ({ shop, open }) => {
     await act('Trigger')
     const leader = await cluster.leader()
     await Promise.all([leader.end(), shop().killWorker('orders-1')])
-    for (const label of ['Pause', 'Resume', 'Backfill', 'Remove']) await act(label)
+    for (const label of ['Pause', 'Resume']) await act(label)
+    const yesterday = new Date(Date.now() - 86_400_000).toISOString().slice(0, 16)
+    await act('Backfill', undefined, () => page.locator('[name=from]').fill(yesterday))
+    await act('Remove')
     await visit('cron')
     for (const label of ['Pause group', 'Resume group'])
       await act(label, findRow(page, 'Groups', 'billing'))
@@ -51,6 +54,15 @@ describeShop('under faults', { members: 3 }, ({ shop, open }) => {
     await slow.put({ name: 'export', runInMs: 0 })
     await visit('cron?name=slow/export')
     await act('Cancel run')
+
+    const app = new Coordinator({ service: 'brief', client })
+    const failing = await app.schedule('sync', '@manually', () => Promise.reject(new Error('no')))
+    await failing.trigger('sync')
+    await visit('cron?name=brief/sync')
+    await act('Run again')
+    await app.close()
+    await visit('services?name=brief')
+    await act('Forget')
 
     await visit('queues?name=mails')
     await act('Requeue')
