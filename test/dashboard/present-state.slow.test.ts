@@ -83,6 +83,17 @@ function declare({ shop, open }: ShopBed): void {
     await confirm(page, 'Close')
   })
 
+  test('the search finds a service that has only workers', async () => {
+    const app = join('zebra-7', 'mailer')
+    app.queue('letters').consume(() => {})
+    await app.ready()
+    const page = await open('cluster')
+    await page.getByRole('button', { name: /^Search/ }).click()
+    await page.getByRole('combobox', { name: 'Search' }).fill('mailer')
+    await page.keyboard.press('Enter')
+    await page.getByText('zebra-7').first().waitFor()
+  })
+
   test('the editor asks before it saves broken JSON, and before Escape drops a draft', async () => {
     const { kv } = shop().client
     await kv.put('limits', '{"max":1}')
