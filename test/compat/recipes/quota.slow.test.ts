@@ -63,9 +63,8 @@ describeWithCurrentEtcd('etcd with a quota of 16 MiB', () => {
     expect((await client.maintenance.status()).dbSizeBytes).toBeLessThan(14 * 2 ** 20)
   })
 
-  byDepth(test.skip, test as typeof test.skip)(
-    'a forgotten cursor stops neither publishers nor locks',
-    async () => {
+  if (byDepth(false, true))
+    test('a forgotten cursor stops neither publishers nor locks', async () => {
       const client = open()
       const topic = new Topic<string>(client, 'news')
       await topic.publish('first')
@@ -79,9 +78,7 @@ describeWithCurrentEtcd('etcd with a quota of 16 MiB', () => {
       }
       expect(await topic.length()).toBeGreaterThanOrEqual(1_000)
       await new Mutex(client, 'lock').using(() => {})
-    },
-    300_000,
-  )
+    }, 300_000)
 
   test('old revisions are no reason to refuse a short queue', async () => {
     const client = open()
