@@ -104,7 +104,9 @@ export class Client implements Keyspace, AsyncDisposable {
     if (options.namespace !== undefined)
       this.#namespace = getNamespace(this.#namespaceDeps, options.namespace)
     const { calls, streams, lease, ttlLeases, feeds } = this.#namespaceDeps
-    this.kv = this.#namespace?.kv ?? new KvClient(calls, streams, { leases: ttlLeases, prefix: '' })
+    this.kv =
+      this.#namespace?.kv ??
+      new KvClient(calls, streams, { streams, leases: ttlLeases, prefix: '' })
     this.lease = this.#namespace?.lease ?? lease
     const sync = new MemberSync(this.#connection, this.#calls)
     this.cluster = new ClusterClient(this.#calls, sync)

@@ -3,6 +3,7 @@
 export type { EndpointProbe } from './admin/endpoint-probe.js'
 export { isBusy } from './backlog/backlog-calls.js'
 export { applyJitter, type BackoffBounds, computeBackoffMs } from './backoff.js'
+export { KeyedLock, type KeyedLockMode, withBusyLocks, withKeyedLock } from './calls/keyed-lock.js'
 export {
   checkBoolean,
   checkBytes,

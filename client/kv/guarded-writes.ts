@@ -4,7 +4,7 @@
  */
 
 import type { Calls } from '../calls/calls.js'
-import { toCount, toPositiveCount } from '../checks.js'
+import { toCount } from '../checks.js'
 import { ConclaveError, createError, invalidArgument } from '../errors.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { type Bytes, describeKey, toKey } from './bytes.js'
@@ -14,6 +14,7 @@ import { op } from './operations.js'
 import { pickRequestOptions } from './request-checks.js'
 import type { GuardedOptions, Header, UpdateOptions } from './requests.js'
 import { Txn } from './txn.js'
+import type { UpdateTurn } from './update-turn.js'
 
 /** Result of `kv.create` and `kv.replace`. */
 export type GuardedResult<Existing> =
@@ -97,23 +98,28 @@ export async function replaceKey(
  */
 export async function updateKey(
   calls: Calls,
+  turn: UpdateTurn,
   read: () => Promise<KeyValue | null>,
   key: Bytes,
   change: (current: KeyValue | null) => Bytes | undefined | Promise<Bytes | undefined>,
   options: RequestOptions & UpdateOptions,
 ): Promise<UpdateResult> {
   const { attemptsMax = ATTEMPTS_MAX } = options
-  toPositiveCount(attemptsMax, 'number of attempts')
-  let prev = await read()
-  for (let attempt = 1; ; attempt++) {
+  let prev: KeyValue | null | undefined
+  for (let conflicts = 0; ;) {
+    if ((await turn.begin()) || prev === undefined) prev = await read()
     const value = await change(prev)
     if (value === undefined) return { changed: false, revision: prev?.modRevision ?? 0, prev }
-    const result =
+    const result: GuardedResult<KeyValue | null> =
       prev === null
         ? await createKey(calls, key, value, options)
         : await replaceKey(calls, key, value, prev.modRevision, options)
-    if (result.succeeded) return { changed: true, revision: result.revision, prev }
-    if (attempt === attemptsMax) throw createError('conflict')
+    if (result.succeeded) {
+      turn.recordWrite(result.revision)
+      return { changed: true, revision: result.revision, prev }
+    }
     prev = result.existing
+    if (!turn.isFromLine(prev?.modRevision) && ++conflicts === attemptsMax)
+      throw createError('conflict')
   }
 }

@@ -376,6 +376,20 @@ describe('a conditional write', () => {
     expect((await kv.get('n'))?.text()).toBe('30')
   })
 
+  test('the calls of a client take turns, also through its namespaces', async () => {
+    let calls = 0
+    const increment = (n: { text(): string } | null) => {
+      calls++
+      return String(Number(n?.text() ?? 0) + 1)
+    }
+    const update = (_: unknown, i: number) =>
+      i % 2 === 0
+        ? client.kv.update('a/n', increment, { attemptsMax: 1 })
+        : client.namespace('a/').kv.update('n', increment, { attemptsMax: 1 })
+    await Promise.all(Array.from({ length: 100 }, update))
+    expect([(await client.kv.get('a/n'))?.text(), calls]).toEqual(['100', 100])
+  })
+
   test('writes nothing if the function returns undefined', async () => {
     const { kv } = client
     const { revision } = await kv.put('a', '1')

@@ -46,12 +46,16 @@ import {
   type UpdateOptions,
 } from './requests.js'
 import { TypedKv } from './typed-kv.js'
+import { UpdateTurn } from './update-turn.js'
 import type { ValueCodec } from './value-codec.js'
 
 const EMPTY_BYTES = new Uint8Array(0)
 
-/** The client's leases for keys with a TTL, and the prefix of the namespace that uses them. */
-interface Expiry {
+/** What all namespaces of a client share, and the prefix of this one. */
+interface Root {
+  /** Stands for the client in the lines of updates. */
+  readonly streams: Streams
+  /** For keys with a TTL. */
   readonly leases: TtlLeases
   readonly prefix: string
 }
@@ -74,11 +78,11 @@ const PAGE_SIZE = 1_000
 export class KvClient {
   readonly #calls: Calls
   readonly #reader: RangeReader
-  readonly #expiry: Expiry | undefined
+  readonly #root: Root | undefined
 
   /** @internal Created by the client. Without `streams`, large ranges are read in pages. */
-  constructor(calls: Calls, streams?: Streams, expiry?: Expiry) {
-    this.#expiry = expiry
+  constructor(calls: Calls, streams?: Streams, root?: Root) {
+    this.#root = root
     this.#calls = calls
     this.#reader = new RangeReader(calls, streams)
   }
@@ -247,6 +251,8 @@ export class KvClient {
    * returns. Starts over if the key has changed in the meantime. The key keeps its lease unless
    * `lease` is set.
    *
+   * The calls of one client for one key take turns, and wait at most a second for a slow one.
+   *
    * Does not retry after `outcome-unknown`: read the key to find out whether it was changed.
    *
    * @param change receives the current key-value pair, or null, and returns the new value, or
@@ -264,7 +270,13 @@ export class KvClient {
     checkOptions(options, KV_NAMES.update, 'kv.update()')
     checkFunction(change, 'change')
     const read = () => this.get(key, pickRequestOptions(options))
-    return updateKey(this.#calls, read, key, change, options)
+    checkSignalAndMetadata(options)
+    if (options.attemptsMax !== undefined)
+      toPositiveCount(options.attemptsMax, 'number of attempts')
+    const keyText = toKeyText(toKey(key))
+    const { streams, prefix } = this.#root!
+    const turn = new UpdateTurn(streams, prefix + keyText, options.signal)
+    return updateKey(this.#calls, turn, read, key, change, options).finally(() => turn.end())
   }
 
   /**
@@ -306,7 +318,7 @@ export class KvClient {
       throw invalidArgument(
         'A key has one lease. Pass only one of ttlSeconds, lease and ignoreLease.',
       )
-    const { leases, prefix } = this.#expiry!
+    const { leases, prefix } = this.#root!
     return leases.write(prefix + toKeyText(toKey(key)), ttlMs, options, write)
   }
 }

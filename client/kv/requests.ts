@@ -104,7 +104,10 @@ export interface GuardedOptions {
 
 /** Options for `kv.update`. */
 export interface UpdateOptions extends GuardedOptions {
-  /** Maximum number of attempts, after which the update fails with `conflict`. Default 64. */
+  /**
+   * Maximum number of attempts, after which the update fails with `conflict`. Those that lose to
+   * an earlier update of this client do not count. Default 64.
+   */
   readonly attemptsMax?: number
 }
 

@@ -15,6 +15,7 @@ import {
   checkOptionNames,
   encodeChange,
   encodeValue,
+  KeyedLock,
   type Known,
 } from '../../client/internal.js'
 import { copyData } from '../core/cached-values.js'
@@ -25,7 +26,6 @@ import { hasCode } from '../core/errors.js'
 import type { Owner } from '../core/owner.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
-import { KeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { withClientTimeout } from '../core/waiting/wait-context.js'

@@ -13,6 +13,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  withKeyedLock,
   withToJson,
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
@@ -21,7 +22,6 @@ import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
-import { withKeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
 import {
   type WaitContext,

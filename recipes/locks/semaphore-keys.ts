@@ -17,10 +17,13 @@ import type { WaitContext } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import type { QueueListing, ResumableQueue } from './grant-policy.js'
 import { chooseLimit, SemaphoreLimit, type StoredLimit } from './semaphore-limit.js'
-import { decodeClaim, LIMIT_MAX, sumPermits } from './semaphore-value.js'
+import { boundPermits, decodeClaim, LIMIT_MAX, sumPermits } from './semaphore-value.js'
 
 /** Upper bound on the number of keys `<name>/permits/…` that are read at once. */
 const CLAIMS_MAX = LIMIT_MAX + 1
+
+/** With a higher limit, a first read does not get all claims, but a bound on their permits. */
+export const SMALL_LIMIT_MAX = 32
 
 /** The state of a semaphore at one revision. */
 export interface SemaphoreState {
@@ -70,6 +73,11 @@ export class SemaphoreKeys implements ResumableQueue {
   /** Returns an operation that reads the oldest claims. */
   createOldestClaimsOp(limit: number): Op<GetOpResult> {
     return op.get(this.range, { sort: 'createRevision', order: 'ascending', limit })
+  }
+
+  /** Returns the read for {@link boundPermits}. */
+  createLargestClaimOp(): Op<GetOpResult> {
+    return op.get(this.range, { sort: 'value', order: 'descending', limit: 1 })
   }
 
   /** Reads the limit and all claims. 1 round trip. */
@@ -139,8 +147,26 @@ interface RoomRequest {
 }
 
 const roomReads = new CallMerger(async (callers: readonly RoomRequest[]) => {
-  const { claims, limit } = await callers[0]!.keys.read({})
-  let taken = sumPermits(claims)
+  const { keys } = callers[0]!
+  const reads = [keys.createOldestClaimsOp(SMALL_LIMIT_MAX), keys.createLargestClaimOp()] as const
+  const { responses } = await keys.client
+    .txn()
+    .then(op.get(keys.limit.range), ...reads)
+    .commit()
+  const [limits, oldest, largest] = responses
+  const limit = keys.limit.decode(limits!.kvs)
+  const first = admit(
+    callers,
+    limit,
+    oldest!.more ? boundPermits(largest!) : sumPermits(oldest!.kvs),
+  )
+  const isFull = callers.every(({ option }) => (chooseLimit(limit, option) ?? 0) <= oldest!.count)
+  if (!oldest!.more || isFull || first.admitted.size === callers.length) return first
+  const all = await keys.read({})
+  return admit(callers, all.limit, sumPermits(all.claims))
+})
+
+function admit(callers: readonly RoomRequest[], limit: StoredLimit | undefined, taken: number) {
   const admitted = new Set<object>()
   for (const caller of callers) {
     if (taken + caller.permits > (chooseLimit(limit, caller.option) ?? 0)) continue
@@ -148,4 +174,4 @@ const roomReads = new CallMerger(async (callers: readonly RoomRequest[]) => {
     admitted.add(caller)
   }
   return { stored: limit, admitted }
-})
+}

@@ -17,9 +17,9 @@ import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { Blockers, GrantedKey, GrantPolicy } from './grant-policy.js'
 import { describeKeyInFront, toHolder } from './key-descriptions.js'
 import { createNewestKeysOp, LockQueue } from './lock-queue.js'
-import type { SemaphoreKeys } from './semaphore-keys.js'
+import { type SemaphoreKeys, SMALL_LIMIT_MAX } from './semaphore-keys.js'
 import { chooseLimit, type StoredLimit } from './semaphore-limit.js'
-import { decodeClaim, sumPermits } from './semaphore-value.js'
+import { boundPermits, decodeClaim, sumPermits } from './semaphore-value.js'
 import { findClaimsToPut, wakeFollowers } from './semaphore-wake.js'
 
 /** Number of claims to read while the limit is unknown. */
@@ -50,7 +50,8 @@ const ASSUMED_LIMIT = 100
  * must be high enough to explain that, or newer than the passed claim ({@link findOldestUnpassed}).
  *
  * The limit also bounds the number of claims that must be read, since each claim has at least one
- * permit.
+ * permit. A join reads only a few, and the largest one. It reads the others only if that many of the
+ * largest would not fit.
  */
 export class SemaphorePolicy implements GrantPolicy {
   readonly allowsPassing = true
@@ -61,6 +62,8 @@ export class SemaphorePolicy implements GrantPolicy {
   readonly #option: number | undefined
   /** Last known limit. */
   #limit: number
+  /** The limit for which the last read has enough claims. */
+  #readLimit = 0
   /** The claims whose followers this one wakes once it is granted. */
   #claimsToPut: readonly KeyValue[] = []
   /** The stored limit, if the granted claim has passed others that do not fit within it. */
@@ -92,12 +95,19 @@ export class SemaphorePolicy implements GrantPolicy {
   }
 
   createJoinOps(put: Op): Op[] {
-    return [put, ...this.createReadOps()]
+    const reads = this.#createReads(Math.min(this.#limit, SMALL_LIMIT_MAX))
+    const isShort = this.#limit > SMALL_LIMIT_MAX
+    return [put, ...reads, ...(isShort ? [this.#keys.createLargestClaimOp()] : [])]
   }
 
-  createReadOps(token?: number): Op[] {
+  createReadOps(token: number): Op[] {
+    return this.#createReads(this.#limit, token)
+  }
+
+  #createReads(limit: number, token?: number): Op[] {
+    this.#readLimit = limit
     // One more claim than can be granted, plus this one.
-    const count = this.#limit + 2
+    const count = limit + 2
     const own = token === undefined ? 2 : 1
     return [
       op.get(this.#keys.limit.range),
@@ -107,7 +117,9 @@ export class SemaphorePolicy implements GrantPolicy {
   }
 
   findBlockers(results: readonly OpResult[], token: number): Blockers | undefined {
-    const [limits, oldest, last] = results.map((result) => (result.type === 'get' ? result : null))
+    const [limits, oldest, last, largest] = results.map((result) =>
+      result.type === 'get' ? result : null,
+    )
     // The limit can expire during a long wait.
     const stored = this.#keys.limit.decode(limits?.kvs ?? [])
     const limit = chooseLimit(stored, this.#option)
@@ -115,11 +127,14 @@ export class SemaphorePolicy implements GrantPolicy {
       throw new LimitError(this.#keys.name, { permits: this.permits }, limit)
     if (stored !== undefined) this.#keys.limit.recordUse(stored, this.#option)
     const older = oldest!.kvs.filter(({ createRevision }) => createRevision < token)
-    const isComplete = older.length < this.#limit + 2
+    const isComplete = older.length < this.#readLimit + 2
     // With a higher limit, the read may lack older claims, or followers that fit.
-    const needsMore = oldest!.kvs.length === this.#limit + 2 && limit > this.#limit
+    const needsMore = oldest!.kvs.length === this.#readLimit + 2 && limit > this.#readLimit
     this.#limit = limit
-    if (needsMore) return { watched: [], reason: 'the limit has changed' }
+    // A new claim is the last one, so it has no followers to wake.
+    if (largest && boundPermits(largest) <= Math.min(limit, stored?.value ?? limit))
+      return undefined
+    if (needsMore) return { watched: [], reason: 'more claims must be read' }
     const taken = isComplete ? sumPermits(older) : Number.POSITIVE_INFINITY
     if (taken + this.permits <= limit) {
       this.#exceeded = taken > (stored?.value ?? limit) ? stored : undefined

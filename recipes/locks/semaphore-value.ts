@@ -1,6 +1,6 @@
 /** Encodes and decodes the values of a semaphore's keys. */
 
-import { ConclaveError, type KeyValue } from '../../client/index.js'
+import { ConclaveError, type GetOpResult, type KeyValue } from '../../client/index.js'
 import { checkInteger } from '../../client/internal.js'
 
 /**
@@ -19,9 +19,26 @@ export interface PermitClaim {
   readonly granted?: true | undefined
 }
 
-/** Encodes a claim as JSON. */
+const CLAIM_START = '{ "permits":'
+
+/**
+ * Encodes a claim as JSON. The texts sort by their permits, and before those of 0.6, which start
+ * with `{"`.
+ */
 export function encodeClaim({ owner, permits, limit, granted }: PermitClaim): string {
-  return JSON.stringify({ owner, permits, limit, ...(granted && { granted }) })
+  const count = String(permits).padStart(String(LIMIT_MAX).length)
+  return `${CLAIM_START}${count},${JSON.stringify({ owner, limit, granted }).slice(1)}`
+}
+
+/**
+ * Returns an upper bound on the permits of all claims, which may be infinite.
+ *
+ * @param largest a read of the claim with the highest value.
+ */
+export function boundPermits({ kvs: [kv], count }: Pick<GetOpResult, 'kvs' | 'count'>): number {
+  if (kv === undefined) return 0
+  const isSorted = kv.text().startsWith(CLAIM_START)
+  return isSorted ? count * decodeClaim(kv).permits : Number.POSITIVE_INFINITY
 }
 
 /** Decodes a claim. An invalid value counts as one permit without an owner. */

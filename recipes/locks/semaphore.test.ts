@@ -1,12 +1,14 @@
 /** Semaphores: ordering, requests for several permits, limits and round trips. */
 
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
+import { KeyValue } from '../../client/kv/key-value.js'
 import {
   countCalls,
   type SessionHolder,
   SessionSimulation,
 } from '../../test/support/simulated-cluster/session-simulation.js'
 import { LostError, NotHeldError, type Permit, Semaphore, type SemaphoreOptions } from '../index.js'
+import { encodeClaim } from './semaphore-value.js'
 
 let sim: SessionSimulation
 
@@ -42,6 +44,37 @@ async function queueRequest({ semaphore }: SemaphoreUser, queued: number, permit
 
 /** All keys except the limit. */
 const claims = async () => (await sim.keys()).filter((key) => key !== 's/limit')
+
+describe('a wide semaphore', () => {
+  const hold = async ({ semaphore }: SemaphoreUser, count: number) => {
+    for (let i = 0; i < count; i++) await sim.settle(semaphore.acquire())
+  }
+
+  test('grants a free permit in one request, which does not read all holders', async () => {
+    const user = await startProcess('a', { limit: 100 })
+    await hold(user, 60)
+    const decode = jest.spyOn(KeyValue.prototype, 'json')
+    const before = countCalls(user.worker)
+    await sim.settle(user.semaphore.acquire())
+    expect(countCalls(user.worker) - before).toBe(1)
+    await sim.settle(user.semaphore.tryAcquire())
+    expect(decode.mock.calls.length).toBeLessThan(10)
+    decode.mockRestore()
+  })
+
+  test.each([
+    ['its own', (permits: number) => encodeClaim({ owner: 'b', permits })],
+    ['that of 0.6', (permits: number) => JSON.stringify({ owner: 'b', permits })],
+  ])('counts a large claim behind many small ones, in %s format', async (_, encode) => {
+    const user = await startProcess('a', { limit: 52 })
+    await hold(user, 40)
+    await sim.settle(user.worker.client.kv.put('s/permits/1', encode(10)))
+    await hold(user, 1)
+    expect(await sim.settle(user.semaphore.tryAcquire())).toBeDefined()
+    expect(await sim.settle(user.semaphore.tryAcquire())).toBeUndefined()
+    expect((await sim.failure(user.semaphore.acquire({ waitMs: 100 }))).code).toBe('busy')
+  })
+})
 
 describe('a semaphore', () => {
   test('grants permits up to its limit, and queues further requests in order', async () => {

@@ -27,6 +27,7 @@ import {
   computeBackoffMs,
   describeValue,
   invalidArgument,
+  KeyedLock,
   type Known,
   recognizeCopies,
   sleep,
@@ -43,7 +44,6 @@ import {
 } from '../core/commits/confirmed-commits.js'
 import { FailureReporter } from '../core/failure-reporter.js'
 import { PendingWork } from '../core/pending/pending-work.js'
-import { KeyedLock } from '../core/waiting/keyed-lock.js'
 import { runOperation } from '../core/waiting/operation.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { Contention, MARK_PREFIX } from './contention.js'

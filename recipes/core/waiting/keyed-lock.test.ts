@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import type { Keyspace } from '../../../client/index.js'
-import { type KeyedLockMode, withKeyedLock } from './keyed-lock.js'
+import { type KeyedLockMode, withKeyedLock } from '../../../client/internal.js'
 import { WaitContext } from './wait-context.js'
 
 test('shared calls run together, and a call that gives up lets no exclusive one overtake', async () => {

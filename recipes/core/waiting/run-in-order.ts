@@ -1,7 +1,7 @@
 /** Runs the calls of one client that change the same key one after the other. */
 
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
-import { KeyedLock, type KeyedLockMode } from './keyed-lock.js'
+import { KeyedLock, type KeyedLockMode } from '../../../client/internal.js'
 import { noteResponse, runRequests, startTimeLimit } from './run-requests.js'
 
 /**

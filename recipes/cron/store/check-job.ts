@@ -65,6 +65,8 @@ const JOB_NAMES: Known<keyof CronJob> = {
 
 const AFTER_NAMES: Known<keyof JobAfter> = { job: true, on: true }
 
+/** A transaction has a name in many keys, and must fit into a request. */
+const NAME_BYTES_MAX = 4_096
 const NODES_MAX = 1_000
 const ATTEMPTS_MAX = 1_000
 const CATCH_UP_MAX = 1_000
@@ -130,8 +132,8 @@ function checkJob(job: CronJob): void {
   checkObject(job, 'job', "{ name: 'invoices', schedule: '0 6 * * *' }")
   checkOptionNames(job, JOB_NAMES)
   checkParts(job)
-  checkNotEmpty(job.name, 'name')
-  if (job.handler !== undefined) checkNotEmpty(job.handler, 'handler')
+  checkShortName(job.name, 'name')
+  if (job.handler !== undefined) checkShortName(job.handler, 'handler')
   const times = [job.schedule, job.runAtMs, job.runInMs].filter((time) => time !== undefined)
   if (times.length > 1)
     throw invalidArgument(
@@ -164,6 +166,16 @@ export function checkOverlap(overlap: OverlapOption | undefined): void {
   checkOneOf(overlap, OVERLAP_OPTIONS, 'overlap')
 }
 
+/** @throws {ConclaveError} `invalid-argument`: the name is empty, or has over 4,096 bytes. */
+export function checkShortName(name: string, label: string): void {
+  checkNotEmpty(name, label)
+  const bytes = Buffer.byteLength(name)
+  if (bytes > NAME_BYTES_MAX)
+    throw invalidArgument(
+      `${label} must have at most ${NAME_BYTES_MAX} bytes, but '${name.slice(0, 40)}…' has ${bytes}. Use a shorter one, and pass long values as the job's data.`,
+    )
+}
+
 /** @throws {ConclaveError} `invalid-argument`: not an object of strings. */
 export function checkTags(tags: NodeTags): void {
   checkObject(tags, 'tags', "{ zone: 'a' }")
@@ -193,7 +205,7 @@ function checkNumbers(job: CronJob): void {
 
 function checkAfter({ name, after }: CronJob): void {
   if (after === undefined) return
-  checkNotEmpty(after.job, 'after.job')
+  checkShortName(after.job, 'after.job')
   checkOneOf(after.on, ['success', 'failure', 'end'], 'after.on')
   if (after.job === name)
     throw invalidArgument(`after.job must be another job, not '${name}' itself.`)

@@ -44,7 +44,7 @@ export interface JobAfter {
  * triggered.
  */
 export interface CronJob {
-  /** Name of the job. */
+  /** Name of the job, of at most 4,096 bytes. */
   readonly name: string
   /** Cron expression, or a nickname such as `@daily`; see `parseSchedule`. */
   readonly schedule?: string

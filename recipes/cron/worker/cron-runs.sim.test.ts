@@ -448,6 +448,7 @@ describe('if the response is lost', () => {
 describe('invalid calls are rejected', () => {
   const INVALID_JOBS: [string, object][] = [
     ['no name', { name: '' }],
+    ['a name of 200 KiB', { name: 'n'.repeat(200 * 1024) }],
     ['an invalid schedule', { name: 'a', schedule: 'soon' }],
     ['an unknown time zone', { name: 'a', schedule: '* * * * *', timeZone: 'Mars/Base' }],
     ['both a schedule and runAtMs', { name: 'a', schedule: '* * * * *', runAtMs: 1 }],

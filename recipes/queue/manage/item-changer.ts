@@ -8,10 +8,10 @@
 
 import { type Keyspace, op } from '../../../client/index.js'
 import type { LeasePool } from '../../../client/internal.js'
+import { withKeyedLock } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { type FairnessParts, NO_PARTS } from '../../core/fairness/fair-access.js'
 import { isNoRoom, markBacklog } from '../../core/no-room.js'
-import { withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'

@@ -1,10 +1,9 @@
 /** Enqueues the items of one `Queue` object, in batches that each fit into a transaction. */
 
-import { applyJitter, sleep } from '../../../client/internal.js'
+import { applyJitter, sleep, withBusyLocks, withKeyedLock } from '../../../client/internal.js'
 import { isNoRoom } from '../../core/no-room.js'
 import type { OutageBuffer } from '../../core/outage/outage-buffer.js'
 import { findTurn } from '../../core/outage/write-line.js'
-import { withBusyLocks, withKeyedLock } from '../../core/waiting/keyed-lock.js'
 import { type OperationInfo, runOperation } from '../../core/waiting/operation.js'
 import { noteResponse, runRequests } from '../../core/waiting/run-requests.js'
 import {

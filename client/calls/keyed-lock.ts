@@ -1,8 +1,6 @@
 /** Runs the calls of one client that concern one key in the order in which they were made. */
 
-import type { Keyspace, Timer } from '../../../client/index.js'
-import { ClientMap } from '../client-map.js'
-import type { WaitContext } from './wait-context.js'
+import type { Clock, Timer } from '../host/clock.js'
 
 /**
  * An `exclusive` call waits for all earlier calls, and a `shared` one for all but shared ones. An
@@ -22,15 +20,32 @@ interface Line {
   timer?: Timer | undefined
 }
 
-const lines = new ClientMap<Line>()
+/** What the names belong to, such as a client. */
+interface Owner {
+  readonly clock: Clock
+}
+
+/** A wait that can end early. */
+export interface Wait {
+  readonly client: Owner
+  /** Calls the listener when the wait ends, or at once if it has. Returns a function to remove it. */
+  onEnd(listener: () => void): () => void
+  throwIfEnded(): void
+}
+
+const allLines = new WeakMap<Owner, Map<string, Line>>()
+
+function getLines(owner: Owner): Map<string, Line> {
+  return allLines.get(owner) ?? allLines.set(owner, new Map()).get(owner)!
+}
 
 /** One caller's handle on an in-process lock, which is chosen by name. Call {@link release} when done. */
 export class KeyedLock {
-  readonly #client: Keyspace
+  readonly #client: Owner
   readonly #mode: KeyedLockMode
   #line: Line | undefined
 
-  constructor(client: Keyspace, mode: KeyedLockMode) {
+  constructor(client: Owner, mode: KeyedLockMode) {
     this.#client = client
     this.#mode = mode
   }
@@ -38,9 +53,9 @@ export class KeyedLock {
   /** Acquires the lock if that needs no wait, or keeps it for another attempt. */
   tryAcquire(name: string): boolean {
     if (name !== this.#line?.name) this.release()
-    const line =
-      lines.get(this.#client, name) ??
-      lines.set(this.#client, name, { name, holders: new Set(), waiting: new Map() })
+    const lines = getLines(this.#client)
+    const line = lines.get(name) ?? { name, holders: new Set(), waiting: new Map() }
+    lines.set(name, line)
     this.#line = line
     if (line.waiting.size === 0 && this.#fits(line)) line.holders.add(this)
     if (line.holders.has(this)) this.#restartTimer(line)
@@ -48,7 +63,7 @@ export class KeyedLock {
   }
 
   /** Waits for the lock. Returns whether it had to wait. @throws the error that ended the wait. */
-  async acquire(name: string, waiting: WaitContext): Promise<boolean> {
+  async acquire(name: string, waiting: Wait): Promise<boolean> {
     if (this.tryAcquire(name)) return false
     const line = this.#line!
     let removeListener = () => {}
@@ -66,7 +81,7 @@ export class KeyedLock {
   release(): void {
     const line = this.#line
     this.#line = undefined
-    if (line === undefined || line !== lines.get(this.#client, line.name)) return
+    if (line === undefined || line !== getLines(this.#client).get(line.name)) return
     const wasHeld = line.holders.delete(this)
     line.waiting.delete(this)
     for (const [next, wake] of line.waiting) {
@@ -76,7 +91,7 @@ export class KeyedLock {
       wake()
     }
     if (wasHeld) this.#restartTimer(line)
-    if (line.holders.size === 0) lines.delete(this.#client, line.name)
+    if (line.holders.size === 0) getLines(this.#client).delete(line.name)
   }
 
   #fits({ holders: [holder] }: Line): boolean {
@@ -88,7 +103,7 @@ export class KeyedLock {
     line.timer = undefined
     if (this.#mode !== 'advisory' || line.waiting.size === 0) return
     line.timer = this.#client.clock.after(ADVISORY_MS, () => {
-      lines.delete(this.#client, line.name)
+      getLines(this.#client).delete(line.name)
       for (const wake of line.waiting.values()) wake()
     })
   }
@@ -96,7 +111,7 @@ export class KeyedLock {
 
 /** Calls `run` with the lock held. @throws the error that ended the wait, if it ends first. */
 export async function withKeyedLock<T>(
-  waiting: WaitContext,
+  waiting: Wait,
   name: string,
   run: () => Promise<T>,
   mode: KeyedLockMode = 'exclusive',
@@ -116,11 +131,11 @@ export async function withKeyedLock<T>(
  * lock, so their later callers do not wait.
  */
 export function withBusyLocks<T>(
-  waiting: WaitContext,
+  waiting: Wait,
   names: readonly string[],
   run: () => Promise<T>,
 ): Promise<T> {
-  const busy = names.filter((name) => lines.get(waiting.client, name))
+  const busy = names.filter((name) => getLines(waiting.client).has(name))
   if (busy.length === 0) return run()
   const locks = busy.map(() => new KeyedLock(waiting.client, 'shared'))
   // Joining all lines at once rules out a deadlock.
