@@ -3,6 +3,7 @@
  * contain old data. Checks every offset, the order of the keys, and that no page is used twice.
  */
 
+import { readKey } from '../host/database/key.js'
 import { SnapshotDamaged } from '../storage/snapshot-format.js'
 import {
   type BoltMeta,
@@ -183,7 +184,7 @@ function decodeLeaf(page: Buffer, flags: number, previousKey: string): Pair[] {
     end = valueAt + page.readUInt32LE(element + 12)
     if (!isKeyValid || end > page.length || page.readUInt32LE(element) !== flags)
       throw new SnapshotDamaged(`page ${readUint64(page, 0)} has an invalid element`)
-    const key = page.toString('latin1', keyAt, valueAt)
+    const key = readKey(page, keyAt, valueAt)
     if (key <= lastKey)
       throw new SnapshotDamaged(`the keys in page ${readUint64(page, 0)} are not in order`)
     lastKey = key

@@ -1,6 +1,11 @@
 /** Decodes and validates the records in etcd's database. Invalid ones cause `SnapshotDamaged`. */
 
-import { decodeRecord, encodeRecord, encodeTombstone } from '../mvcc/kv-record.js'
+import {
+  decodeRecordWithoutValue,
+  encodeRecord,
+  encodeTombstone,
+  readRecordValue,
+} from '../mvcc/kv-record.js'
 import { isTombstone, mainOf, revisionKey, subOf, tombstoneKey } from '../mvcc/revision.js'
 import type { StoredKv } from '../mvcc/stored-kv.js'
 import { SnapshotDamaged } from '../storage/snapshot-format.js'
@@ -20,9 +25,20 @@ export function parseRevision(key: string): number {
 }
 
 /** Decodes a version of a key. Returns undefined for the empty record of `--bump-revision`. */
+export function decodeVersion(record: Uint8Array): StoredKv | undefined {
+  return record.length === 0 ? undefined : parseMessage('key', record, decodeOrderedFields)
+}
+
+/** Faster than the codec, and right for the records that {@link parseVersion} accepts. */
+function decodeOrderedFields(record: Uint8Array): StoredKv {
+  const { key, createRevision, modRevision, version, lease } = decodeRecordWithoutValue(record)
+  return { key, createRevision, modRevision, version, value: readRecordValue(record), lease }
+}
+
+/** Like {@link decodeVersion}, and checks that the store can hold the record under this key. */
 export function parseVersion(key: string, record: Uint8Array): StoredKv | undefined {
-  if (record.length === 0) return undefined
-  const kv = parseMessage('key', record, decodeRecord)
+  const kv = decodeVersion(record)
+  if (kv === undefined) return undefined
   const main = mainOf(key)
   const isDeletion = isTombstone(key)
   const hasValidNumbers =

@@ -2,7 +2,7 @@
 
 import { countOf, DEFAULT_PREFIX, RestoredGroups } from '../../../recipes/internal.js'
 import type { BoltReader } from '../../../server/backup/bolt-reader.js'
-import { parseVersion } from '../../../server/backup/etcd-records.js'
+import { decodeVersion } from '../../../server/backup/etcd-records.js'
 import type { RestoreEditor } from '../../../server/backup/import-state.js'
 import type { RestoreOptions } from '../../../server/backup/restore.js'
 import { REVISIONS_PER_MS } from '../../../server/backup/restored-revision.js'
@@ -34,14 +34,14 @@ export function parseRanUntil(text: string, nowMs: number, isAlone: boolean): nu
  * Returns what a restore without `--ran-until` can repeat, as phrases for a message.
  *
  * @param bumpRevision above 0, keeps fencing tokens from repeating.
- * @throws {SnapshotDamaged} if a record is not valid.
+ * @throws {SnapshotDamaged} if a record cannot be decoded.
  */
 export async function listRepeatable(backup: BoltReader, bumpRevision = 0): Promise<string[]> {
   const groups = new RestoredGroups()
   let hasRecipes = false
   for await (const leaf of backup.leaves('key'))
     for (const [position, record] of leaf) {
-      const kv = parseVersion(position, record)
+      const kv = decodeVersion(record)
       if (kv === undefined) continue
       groups.visit(kv.key, isTombstone(position) ? undefined : kv.value)
       // The keys of locks and elections end with their lease.
