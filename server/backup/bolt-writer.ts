@@ -1,6 +1,6 @@
 /**
  * Streams a bbolt file without a temporary copy. The file starts with its page count and the number
- * of its last page, so the data is read twice: once to count the pages, and once to encode them.
+ * of its last page, so the trees are built twice: once to count the pages, and once to encode them.
  */
 
 import { runInTurns, type Steps } from '../mvcc/steps.js'
@@ -10,9 +10,11 @@ import { TreeBuilder } from './bolt-tree.js'
 
 /**
  * Buckets by name. Each function returns the sorted pairs of its bucket in slices, and returns the
- * same pairs every time.
+ * same pairs every time. With `needsOnlyLengths`, the values may have any content.
  */
-export type BucketSources = Readonly<Record<string, () => Iterable<readonly Pair[]>>>
+export type BucketSources = Readonly<
+  Record<string, (needsOnlyLengths: boolean) => Iterable<readonly Pair[]>>
+>
 
 /** A bbolt file that is encoded while it is read. */
 export interface BoltStream {
@@ -52,7 +54,7 @@ function* buildTrees(buckets: BucketSources, pages: PageCounter): Steps<number> 
   const root = new TreeBuilder(pages, BUCKET_FLAG)
   for (const name of Object.keys(buckets).sort()) {
     const tree = new TreeBuilder(pages)
-    for (const slice of buckets[name]!()) {
+    for (const slice of buckets[name]!(!(pages instanceof PageEncoder))) {
       for (const pair of slice) tree.add(pair)
       yield
     }

@@ -11,7 +11,7 @@ import {
   RoleRecord,
   UserRecord,
 } from '../../client/wire/generated/command.js'
-import type { DatabaseReader } from '../host/database/database.js'
+import type { DatabaseReader, KeyRange } from '../host/database/database.js'
 import { KV_TABLE } from '../mvcc/kv-record.js'
 import { mainOf, revisionKey } from '../mvcc/revision.js'
 import { SLICE_RECORDS } from '../mvcc/slices.js'
@@ -38,7 +38,7 @@ export function exportState(view: DatabaseReader): BucketSources {
     authRoles: () => exportByName(view, AUTH_RECORDS.rolePrefix, exportRole),
     authUsers: () => exportByName(view, AUTH_RECORDS.userPrefix, exportUser),
     cluster: empty,
-    key: () => exportVersions(view),
+    key: (needsOnlyLengths) => exportVersions(view, needsOnlyLengths),
     lease: () => exportLeases(view),
     members: empty,
     members_removed: empty,
@@ -46,11 +46,14 @@ export function exportState(view: DatabaseReader): BucketSources {
   }
 }
 
-function* exportVersions(view: DatabaseReader): Generator<Pair[]> {
+function* exportVersions(view: DatabaseReader, needsOnlyLengths: boolean): Generator<Pair[]> {
   const revision = readMark(view, 'mvcc/revision') ?? 1
   let lastRevision = 1
   // Later records belong to a log entry that has only been committed in part.
-  for (const slice of readSlices(view, KV_TABLE, '', revisionKey(revision + 1, 0))) {
+  for (const slice of readSlices(view, KV_TABLE, {
+    to: revisionKey(revision + 1, 0),
+    needsOnlyLengths,
+  })) {
     lastRevision = mainOf(slice.at(-1)![0])
     yield slice
   }
@@ -60,7 +63,7 @@ function* exportVersions(view: DatabaseReader): Generator<Pair[]> {
 
 /** etcd's record of a lease consists of the first three fields of ours. */
 function* exportLeases(view: DatabaseReader): Generator<Pair[]> {
-  for (const slice of readSlices(view, 'lease', ''))
+  for (const slice of readSlices(view, 'lease', {}))
     yield slice.map(([key, bytes]) => {
       const { ID, ttlSeconds, remainingSeconds } = LeaseRecord.decode(bytes)
       return [key, LeaseRecord.encode({ ID, ttlSeconds, remainingSeconds }).finish()]
@@ -83,7 +86,7 @@ function* exportByName(
   convert: (record: Uint8Array) => Pair,
 ): Generator<Pair[]> {
   const pairs: Pair[] = []
-  for (const slice of readSlices(view, AUTH_RECORDS.table, prefix, `${prefix}\xff`)) {
+  for (const slice of readSlices(view, AUTH_RECORDS.table, { from: prefix, to: `${prefix}\xff` })) {
     for (const [, record] of slice) pairs.push(convert(record))
     yield []
   }
@@ -120,12 +123,7 @@ function exportMeta(view: DatabaseReader): Pair[] {
 }
 
 /** Reads a range in slices that are not empty. */
-function* readSlices(
-  view: DatabaseReader,
-  table: Table,
-  from: string,
-  to?: string,
-): Generator<Pair[]> {
-  const scan = new TableScan(view, [table], SLICE_BUDGET, { from, ...(to && { to }) })
+function* readSlices(view: DatabaseReader, table: Table, range: KeyRange): Generator<Pair[]> {
+  const scan = new TableScan(view, [table], SLICE_BUDGET, range)
   for (let slice = scan.readSlice(); slice.length > 0; slice = scan.readSlice()) yield slice
 }

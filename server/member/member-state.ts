@@ -20,6 +20,7 @@ import { DefragmentableDatabase } from '../storage/defragmentable-database.js'
 import type { FoundSnapshot } from '../storage/snapshot-file.js'
 import { backgroundBudget, TableScan } from '../storage/table-scan.js'
 import { TABLES } from '../storage/tables.js'
+import { openAndIndex } from './open-database.js'
 import { SnapshotInstaller, type SnapshotPreparation } from './snapshot-installer.js'
 
 /** Heap bytes of a write that the database has not committed yet. */
@@ -217,16 +218,19 @@ interface OpenedState {
 
 async function openBackendAndMachine(
   { host, config, directory, tuning }: MemberStateDependencies,
-  built?: IndexBuilder,
+  installed?: IndexBuilder,
 ): Promise<OpenedState> {
   const { clock, log } = host
   const onFatal = (reason: Error): void => host.exit(reason)
-  const database = await DefragmentableDatabase.open({
+  const options = {
     databases: host.databases,
     clock,
     path: directory.databasePath,
     sliceRecords: tuning.sliceRecords,
-  })
+  }
+  const { database, built } = installed
+    ? { database: await DefragmentableDatabase.open(options), built: installed }
+    : await openAndIndex(options, host.heap)
   const backend = new Backend({
     database,
     clock,

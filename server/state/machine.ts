@@ -157,7 +157,7 @@ export class StateMachine {
   /**
    * Loads the state from the backend, on start and after a snapshot has been installed.
    *
-   * @param built the key index, if it has been built from the snapshot.
+   * @param built the key index, if it has been built already.
    * @throws {ConclaveError} `HEAP_TOO_SMALL`
    */
   static async open(options: StateMachineOptions, built?: IndexBuilder): Promise<StateMachine> {

@@ -91,9 +91,9 @@ type Step = <T>(name: string, call: () => Promise<T>) => Promise<T>
 /** Passes each call that a defragmentation makes for its copy through `step`. */
 function withSteps(inner: Databases, step: Step): Databases {
   return {
-    async open(at, tables, replaces) {
+    async open(at, tables, options) {
       if (at === path) return inner.open(at, tables)
-      const database = await step('open', () => inner.open(at, tables, replaces))
+      const database = await step('open', () => inner.open(at, tables, options))
       const write = database.write.bind(database)
       database.write = (batch) => step('write', () => write(batch))
       return database

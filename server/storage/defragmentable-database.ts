@@ -13,6 +13,7 @@ import type {
   Databases,
   DatabaseWrite,
   KeyRange,
+  RecordListener,
 } from '../host/database/database.js'
 import { DatabaseDamaged } from '../host/database/database-damaged.js'
 import { DatabaseCopy } from './database-copy.js'
@@ -72,10 +73,13 @@ export class DefragmentableDatabase implements Database {
   #isClosed = false
 
   /** Opens or creates a database, and deletes the copy that a crash may have left. */
-  static async open(options: DefragmentableDatabaseOptions): Promise<DefragmentableDatabase> {
+  static async open(
+    options: DefragmentableDatabaseOptions,
+    onRecord?: RecordListener,
+  ): Promise<DefragmentableDatabase> {
     const { databases, path } = options
     await databases.remove(toCopyPath(path))
-    return new DefragmentableDatabase(options, await databases.open(path, TABLES))
+    return new DefragmentableDatabase(options, await databases.open(path, TABLES, { onRecord }))
   }
 
   private constructor(options: DefragmentableDatabaseOptions, database: Database) {
@@ -161,7 +165,7 @@ export class DefragmentableDatabase implements Database {
     const source = this.#current
     await this.#assertCanCopy()
     await databases.remove(toCopyPath(path))
-    const target = await databases.open(toCopyPath(path), TABLES, path)
+    const target = await databases.open(toCopyPath(path), TABLES, { replaces: path })
     try {
       await this.#copyAndSwitchTo(target)
     } catch (error) {

@@ -12,7 +12,7 @@
 
 import { crc32 } from 'node:zlib'
 import type { DatabaseWrite, KeyRange } from './database.js'
-import { RecordSums, sumRecord } from './record-sums.js'
+import { RecordSums, type SumCursor, sumRecord } from './record-sums.js'
 
 /** Key of the seal in LMDB's main database, beside the names of the tables. */
 export const SEAL_KEY = 'seal'
@@ -25,12 +25,50 @@ interface Seal {
 }
 
 const NO_RECORDS = new RecordSums()
+const ZEROS = new ArrayBuffer(64 * 1024)
 
 /** The records that a scan must return. */
-export interface ExpectedScan {
+export class ExpectedScan {
+  readonly #cursor: SumCursor
+  readonly #from: string
+  readonly #to: string | undefined
+  readonly #step: 1 | -1
+
+  constructor(sums: RecordSums, { from = '', to, reverse = false }: KeyRange) {
+    this.#cursor = sums.seek(reverse ? to : from)
+    this.#from = from
+    this.#to = to
+    this.#step = reverse ? -1 : 1
+    if (reverse) this.#cursor.move(-1)
+  }
+
   /** Whether this is the next record. Moves on to the one after it. */
-  isNext(key: string, value: Uint8Array): boolean
-  hasMore(): boolean
+  isNext(key: string, value: Uint8Array): boolean {
+    const cursor = this.#cursor
+    const isNext = cursor.compare(key) === 0 && cursor.sum === sumRecord(key, value)
+    cursor.move(this.#step)
+    return isNext
+  }
+
+  hasMore(): boolean {
+    const cursor = this.#cursor
+    if (cursor.sum === undefined) return false
+    if (this.#step < 0) return cursor.compare(this.#from)! <= 0
+    return this.#to === undefined || cursor.compare(this.#to)! > 0
+  }
+
+  /** Returns the next records, each with as many zeros as its value has bytes. */
+  *listBlank(limit: number): Generator<readonly [string, Uint8Array]> {
+    let value = new Uint8Array()
+    for (let count = 0; count < limit && this.hasMore(); count++) {
+      const [key, length] = this.#cursor.read()
+      if (length !== value.length)
+        value =
+          length <= ZEROS.byteLength ? new Uint8Array(ZEROS, 0, length) : new Uint8Array(length)
+      this.#cursor.move(this.#step)
+      yield [key, value]
+    }
+  }
 }
 
 /** The checksums of all tables. They never change. */
@@ -51,7 +89,7 @@ export class Checksums {
         changed.set(table, sums)
       }
       if (value === undefined) sums.delete(key)
-      else sums.set(key, sumRecord(key, value))
+      else sums.set(key, sumRecord(key, value), value.length)
     }
     return new Checksums(new Map([...this.#tables, ...changed]))
   }
@@ -61,20 +99,8 @@ export class Checksums {
     return this.#getTable(table).get(key) === (value && sumRecord(key, value))
   }
 
-  startScan(table: string, { from = '', to, reverse = false }: KeyRange): ExpectedScan {
-    const cursor = this.#getTable(table).seek(reverse ? to : from)
-    if (reverse) cursor.move(-1)
-    return {
-      isNext(key, value) {
-        const isNext = cursor.compare(key) === 0 && cursor.sum === sumRecord(key, value)
-        cursor.move(reverse ? -1 : 1)
-        return isNext
-      },
-      hasMore() {
-        if (cursor.sum === undefined) return false
-        return reverse ? cursor.compare(from)! <= 0 : to === undefined || cursor.compare(to)! > 0
-      },
-    }
+  startScan(table: string, range: KeyRange): ExpectedScan {
+    return new ExpectedScan(this.#getTable(table), range)
   }
 
   encodeSeal(transaction: number): Buffer {

@@ -65,6 +65,22 @@ describe.each(implementations)('database: %s', (_, make) => {
     await database.close()
   })
 
+  test('lists the keys and lengths that a snapshot has', async () => {
+    const database = await make().open(newPath(), TABLES)
+    await database.write(['a', 'b', 'c', 'd', 'e'].map((key) => put('a', key, key)))
+    await database.write([put('a', 'b', 'x'.repeat(70_000)), put('a', 'c', ''), drop('a', 'd')])
+    const snapshot = database.snapshot()
+    await database.write([put('a', 'e', 'later')])
+    const list = (range: KeyRange) =>
+      [...snapshot.entries('a', { ...range, needsOnlyLengths: true })].map(
+        ([key, { length }]) => `${key}=${length}`,
+      )
+    expect(list({})).toEqual(['a=1', 'b=70000', 'c=0', 'e=1'])
+    expect(list({ from: 'b', to: 'e' })).toEqual(['b=70000', 'c=0'])
+    expect(list({ reverse: true, limit: 2 })).toEqual(['e=1', 'c=0'])
+    await database.close()
+  })
+
   test('accepts all bytes in keys, and orders keys by bytes', async () => {
     const database = await make().open(newPath(), TABLES)
     const keys = [...Array(256).keys()].flatMap((n) => [

@@ -28,6 +28,11 @@ export interface KeyRange {
    * its whole buffer in memory. Default false; always true in a {@link DatabaseSnapshot}.
    */
   readonly sharesBuffers?: boolean
+  /**
+   * Whether the caller uses only the lengths of the values, which may then have any content. LMDB
+   * then reads nothing from its file. Default false.
+   */
+  readonly needsOnlyLengths?: boolean
 }
 
 /** Read access. Iterators are valid until the next turn of the event loop. */
@@ -59,6 +64,23 @@ export interface Database extends DatabaseReader {
   close(): Promise<void>
 }
 
+/** Receives a record. The value is valid only during the call. */
+export type RecordListener = (table: string, key: string, value: Uint8Array) => void
+
+/** Options for {@link Databases.open}. */
+export interface OpenOptions {
+  /**
+   * Path of the open database that this new one is going to replace. Until then, it may be lost when
+   * it is closed.
+   */
+  readonly replaces?: string
+  /**
+   * Receives all records in order if opening reads them, as LMDB's check does, and otherwise none.
+   * They may be damaged if opening then fails.
+   */
+  readonly onRecord?: RecordListener | undefined
+}
+
 /** Opens databases by path. */
 export interface Databases {
   /**
@@ -71,11 +93,8 @@ export interface Databases {
   /**
    * Opens a database and creates it if it does not exist. Rejects with `DatabaseDamaged` if it does not
    * contain what was written to it.
-   *
-   * @param replaces path of the open database that this new one is going to replace. Until then, it
-   *   may be lost when it is closed.
    */
-  open(path: string, tables: readonly string[], replaces?: string): Promise<Database>
+  open(path: string, tables: readonly string[], options?: OpenOptions): Promise<Database>
   /**
    * Renames a database durably, replacing the one at `to`. Both must be closed, or both open and
    * without pending writes; `from` must then have been opened to replace `to`. An open database

@@ -14,6 +14,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { withFile } from '../../../client/host/files/file-system.js'
 import { Checksums, SEAL_KEY } from './checksums.js'
+import type { RecordListener } from './database.js'
 import { DatabaseDamaged } from './database-damaged.js'
 import { KEY_BYTES_MAX } from './key.js'
 import {
@@ -54,14 +55,14 @@ interface MetaPage extends FileLayout {
 }
 
 /** Checks a file without changing it. @throws {DatabaseDamaged} */
-export function checkDatabase(path: string): Promise<CheckedDatabase> {
+export function checkDatabase(path: string, onRecord?: RecordListener): Promise<CheckedDatabase> {
   return withFile(path, 'r', async (file) => {
     const { size } = await file.stat()
     const meta = readCurrentMetaPage(path, file.fd)
     const dataBytes = (meta.lastPage + 1) * meta.pageBytes
     if (dataBytes > size + UNWRITTEN_BYTES_MAX)
       throw new DatabaseDamaged(path, `it has only ${size} of ${dataBytes} bytes`)
-    const steps = checkTrees(path, new PageReader(path, file.fd, size, meta), meta)
+    const steps = checkTrees(path, new PageReader(path, file.fd, size, meta), meta, onRecord)
     for (let bytes = 0; ;) {
       const step = steps.next()
       if (step.done) return { dataBytes, checksums: step.value }
@@ -80,6 +81,7 @@ function* checkTrees(
   path: string,
   pages: PageReader,
   meta: MetaPage,
+  onRecord: RecordListener | undefined,
 ): Generator<number, Checksums> {
   const check = (isValid: boolean, detail: string): void => {
     if (!isValid) throw new DatabaseDamaged(path, detail)
@@ -103,7 +105,8 @@ function* checkTrees(
     check(tree.flags === 0, 'its list of tables is invalid')
     yield* pages.walk(tree, true, (key, value, isTable) => {
       check(!isTable && key.length <= KEY_BYTES_MAX, 'a record has an invalid header')
-      sums.set(key, sumRecord(key, value))
+      sums.append(key, sumRecord(key, value), value.length)
+      onRecord?.(name, key, value)
     })
   }
   const checksums = new Checksums(tables)

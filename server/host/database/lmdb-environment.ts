@@ -4,7 +4,7 @@ import { truncate } from 'node:fs/promises'
 import type { RootDatabase, Database as Store, Transaction } from 'lmdb'
 import { ConclaveError } from '../../../client/errors.js'
 import { allocate, copyBytes } from '../../../client/wire/allocate.js'
-import { type Checksums, SEAL_KEY } from './checksums.js'
+import { type Checksums, describeMismatch, SEAL_KEY } from './checksums.js'
 import type { Database, DatabaseSnapshot, DatabaseWrite, KeyRange } from './database.js'
 import { DatabaseDamaged } from './database-damaged.js'
 import { assertKey, KEY_BYTES_MAX, readKey, writeKey } from './key.js'
@@ -152,9 +152,8 @@ class LmdbDatabase implements Database {
   entries(table: string, range: KeyRange = {}): Iterable<readonly [string, Uint8Array]> {
     this.#assertOpen()
     const store = getTable(this.#tables, table)
-    const entries = this.#readEntries(range.sharesBuffers ? withPooledValues(store) : store, range)
     const select = () => this.#verifier.select(() => this.#root.get(SEAL_KEY))
-    return this.#verifier.verifyScan(table, range, entries, select)
+    return this.#scan(table, range.sharesBuffers ? withPooledValues(store) : store, range, select)
   }
 
   async write(batch: readonly DatabaseWrite[]): Promise<void> {
@@ -218,10 +217,14 @@ class LmdbDatabase implements Database {
           return this.#fail(error)
         }
       },
-      entries: (table, range = {}) => {
-        const entries = this.#readEntries(withPooledValues(getOpenTable(table)), range, transaction)
-        return this.#verifier.verifyScan(table, range, entries, () => checksums)
-      },
+      entries: (table, range = {}) =>
+        this.#scan(
+          table,
+          withPooledValues(getOpenTable(table)),
+          range,
+          () => checksums,
+          transaction,
+        ),
       close: () => {
         if (this.#snapshots.delete(snapshot)) transaction.done()
       },
@@ -260,15 +263,27 @@ class LmdbDatabase implements Database {
     })
   }
 
-  *#readEntries(
+  /** Returns the entries of a range. Fails at the first one that is wrong or missing. */
+  *#scan(
+    name: string,
     table: Table,
     range: KeyRange,
+    select: () => Checksums,
     transaction?: Transaction,
   ): Generator<readonly [string, Uint8Array]> {
-    if (range.to === '' || (range.limit !== undefined && range.limit <= 0)) return
+    let { limit: remaining = Number.POSITIVE_INFINITY } = range
+    if (range.to === '' || remaining <= 0) return
+    const expected = select().startScan(name, range)
+    if (range.needsOnlyLengths) return yield* expected.listBlank(remaining)
+    const createMismatch = () => new DatabaseDamaged(this.#file.path, describeMismatch(name))
     const options = { ...toRangeOptions(range), ...(transaction && { transaction }) }
     try {
-      for (const { key, value } of table.getRange(options)) yield [key, value]
+      for (const { key, value } of table.getRange(options)) {
+        if (!expected.isNext(key, value)) throw createMismatch()
+        remaining--
+        yield [key, value]
+      }
+      if (remaining > 0 && expected.hasMore()) throw createMismatch()
     } catch (error) {
       this.#fail(error)
     }

@@ -19,7 +19,7 @@ class Subject {
 
   async create(number: number, isReplacement = true): Promise<Database> {
     const database = isReplacement
-      ? await this.databases.open(`${this.path}.defrag`, TABLES, this.path)
+      ? await this.databases.open(`${this.path}.defrag`, TABLES, { replaces: this.path })
       : await this.databases.open(this.path, TABLES)
     await database.write([{ table: 'table', key: 'n', value: Uint8Array.of(number) }])
     return database

@@ -10,7 +10,7 @@ import {
   withFile,
 } from '../../../client/host/files/file-system.js'
 import { Checksums } from './checksums.js'
-import type { Database, Databases } from './database.js'
+import type { Database, Databases, OpenOptions } from './database.js'
 import { checkDatabase } from './lmdb-check.js'
 import { type DatabaseFile, openLmdbDatabase } from './lmdb-environment.js'
 import {
@@ -79,7 +79,12 @@ export class LmdbDatabases implements Databases {
     this.#canRenameOpenFiles = options.canRenameOpenFiles ?? process.platform !== 'win32'
   }
 
-  async open(path: string, tables: readonly string[], replaces?: string): Promise<Database> {
+  async open(
+    path: string,
+    tables: readonly string[],
+    options: OpenOptions = {},
+  ): Promise<Database> {
+    const { replaces, onRecord } = options
     if (this.#open.has(path)) throw new Error(`${path}: this database is already open`)
     const copyOf = this.#canRenameOpenFiles ? undefined : replaces
     const filePath = copyOf === undefined ? path : toCopyPath(copyOf, ++this.#copyCount)
@@ -89,7 +94,7 @@ export class LmdbDatabases implements Databases {
     try {
       await resolveCopies(path)
       if ((await readFileSize(filePath)) === undefined) await this.#create(filePath, tables)
-      const checked = await checkDatabase(filePath)
+      const checked = await checkDatabase(filePath, onRecord)
       if (!HAS_DURABLE_COMMITS) file.handle = await openFile(filePath, 'r+')
       const databaseFile: DatabaseFile = {
         get path() {

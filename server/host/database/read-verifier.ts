@@ -1,9 +1,7 @@
 /** Compares what an open database returns with what was written to it. */
 
 import { type Checksums, describeMismatch } from './checksums.js'
-import type { DatabaseWrite, KeyRange } from './database.js'
-
-type Entry = readonly [key: string, value: Uint8Array]
+import type { DatabaseWrite } from './database.js'
 
 /** A batch that is being committed. */
 export interface PendingCommit {
@@ -61,23 +59,5 @@ export class ReadVerifier {
       (checksums ?? this.#committed).matches(table, key, value) ||
       (!checksums && this.#pending.some((one) => one.checksums.matches(table, key, value)))
     return isRight ? value : this.#fail(describeMismatch(table))
-  }
-
-  /** Passes on the entries of a range. Fails at the first one that is wrong or missing. */
-  *verifyScan(
-    table: string,
-    range: KeyRange,
-    entries: Iterable<Entry>,
-    select: () => Checksums,
-  ): Generator<Entry> {
-    const { limit = Number.POSITIVE_INFINITY } = range
-    const scan = select().startScan(table, range)
-    let count = 0
-    for (const entry of entries) {
-      if (!scan.isNext(entry[0], entry[1])) this.#fail(describeMismatch(table))
-      count++
-      yield entry
-    }
-    if (count < limit && scan.hasMore()) this.#fail(describeMismatch(table))
   }
 }

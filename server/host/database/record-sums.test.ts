@@ -15,6 +15,7 @@ function expectSame(sums: RecordSums, model: ReadonlyMap<string, number>): void 
       sums.get(key) === model.get(key) &&
       sums.get(`${key}\0`) === undefined &&
       forward.compare(key) === 0 &&
+      forward.read().join() === `${key},${model.get(key)! >>> 0}` &&
       backward.compare(keys.at(-1 - i)!) === 0
     forward.move(1)
     return !isRight
@@ -39,7 +40,7 @@ test.each(listSeeds(5, 50))('each fork keeps its own entries, with seed %d', (se
         model.delete(key)
       } else {
         model.set(key, random.int(2 ** 32) | 0)
-        sums.set(key, model.get(key)!)
+        sums.set(key, model.get(key)!, model.get(key)! >>> 0)
       }
   }
   for (const [sums, model] of versions) expectSame(sums, model)

@@ -1,17 +1,19 @@
 /**
- * The keys of one table in order, each with a checksum of its record.
+ * The keys of one table in order, each with a checksum of its record and the length of its value.
  *
  * The entries are kept outside the JavaScript heap, in pages that a fork shares until it changes them.
  * A page starts with the offsets of its entries, and the entries fill it from its end.
  */
 
 import { crc32 } from 'node:zlib'
-import { writeKey } from './key.js'
+import { readKey, writeKey } from './key.js'
 
 /** Has room for two entries with the longest key. */
 const PAGE_BYTES = 4096
-/** An entry has its checksum and the length of its key in front of the key. */
-const ENTRY_HEADER_BYTES = 6
+/** An entry has its checksum, the length of its value and that of its key in front of the key. */
+const ENTRY_HEADER_BYTES = 10
+const VALUE_LENGTH_AT = 4
+const KEY_LENGTH_AT = 8
 const SLOT_BYTES = 2
 
 /** Computes the checksum of a record, as a signed 32-bit number. It is part of the data format. */
@@ -35,17 +37,32 @@ class Page {
   constructor(readonly owner: symbol) {}
 
   readSum(slot: number): number {
-    return this.bytes.readInt32LE(this.findEntry(slot))
+    return this.bytes.readInt32LE(this.#findEntry(slot))
   }
 
-  findEntry(slot: number): number {
+  readValueLength(slot: number): number {
+    return this.bytes.readUInt32LE(this.#findEntry(slot) + VALUE_LENGTH_AT)
+  }
+
+  readKey(slot: number): string {
+    const at = this.#findEntry(slot)
+    return readKey(this.bytes, at + ENTRY_HEADER_BYTES, at + this.#measure(slot))
+  }
+
+  update(slot: number, sum: number, valueLength: number): void {
+    const at = this.#findEntry(slot)
+    this.bytes.writeInt32LE(sum, at)
+    this.bytes.writeUInt32LE(valueLength, at + VALUE_LENGTH_AT)
+  }
+
+  #findEntry(slot: number): number {
     return this.#readUint16(SLOT_BYTES * slot)
   }
 
   /** Returns a negative number if the key comes before that of a slot, and 0 if they are equal. */
   compare(key: string, slot: number): number {
     const { bytes } = this
-    const at = this.findEntry(slot) + ENTRY_HEADER_BYTES
+    const at = this.#findEntry(slot) + ENTRY_HEADER_BYTES
     const length = this.#readUint16(at - 2)
     for (let i = 0, end = Math.min(length, key.length); i < end; i++) {
       const difference = key.charCodeAt(i) - bytes[at + i]!
@@ -69,10 +86,10 @@ class Page {
     return SLOT_BYTES * (this.count + 1) + ENTRY_HEADER_BYTES + key.length <= this.top
   }
 
-  insert(slot: number, key: string, sum: number): void {
+  insert(slot: number, key: string, sum: number, valueLength: number): void {
     const at = this.#addSlot(slot, ENTRY_HEADER_BYTES + key.length)
-    this.bytes.writeInt32LE(sum, at)
-    this.bytes.writeUInt16LE(key.length, at + 4)
+    this.update(slot, sum, valueLength)
+    this.bytes.writeUInt16LE(key.length, at + KEY_LENGTH_AT)
     writeKey(this.bytes, at + ENTRY_HEADER_BYTES, key)
   }
 
@@ -84,7 +101,7 @@ class Page {
   /** Appends the entries of a range of another page's slots. */
   append(other: Page, from = 0, to = other.count): this {
     for (let slot = from; slot < to; slot++) {
-      const [source, length] = [other.findEntry(slot), other.#measure(slot)]
+      const [source, length] = [other.#findEntry(slot), other.#measure(slot)]
       const target = this.#addSlot(this.count, length)
       for (let i = 0; i < length; i++) this.bytes[target + i] = other.bytes[source + i]!
     }
@@ -110,7 +127,7 @@ class Page {
   }
 
   #measure(slot: number): number {
-    return ENTRY_HEADER_BYTES + this.#readUint16(this.findEntry(slot) + 4)
+    return ENTRY_HEADER_BYTES + this.#readUint16(this.#findEntry(slot) + KEY_LENGTH_AT)
   }
 
   #readUint16(at: number): number {
@@ -138,6 +155,12 @@ export class SumCursor {
 
   get sum(): number | undefined {
     return this.#pages[this.#index]?.readSum(this.#slot)
+  }
+
+  /** Returns the key and the length of the value. The position must be that of an entry. */
+  read(): [key: string, valueLength: number] {
+    const page = this.#pages[this.#index]!
+    return [page.readKey(this.#slot), page.readValueLength(this.#slot)]
   }
 
   move(step: 1 | -1): void {
@@ -178,11 +201,11 @@ export class RecordSums {
     return new SumCursor(this.#pages, index, this.#pages[index]?.findSlot(key!) ?? 0)
   }
 
-  set(key: string, sum: number): void {
+  set(key: string, sum: number, valueLength: number): void {
     const last = this.#pages.at(-1)
-    if (last === undefined || last.compare(key, last.count - 1) > 0) this.#append(key, sum)
-    else this.#insert(key, sum)
-    this.total = (this.total + sum) | 0
+    if (last === undefined || last.compare(key, last.count - 1) > 0)
+      this.append(key, sum, valueLength)
+    else this.#insert(key, sum, valueLength)
   }
 
   delete(key: string): void {
@@ -197,25 +220,28 @@ export class RecordSums {
     else if (page.liveBytes < PAGE_BYTES / 4 && !this.#merge(index - 1)) this.#merge(index)
   }
 
-  #append(key: string, sum: number): void {
+  /** Adds a key that is greater than all others. */
+  append(key: string, sum: number, valueLength: number): void {
     if (!this.#pages.at(-1)?.hasRoomFor(key)) this.#pages.push(new Page(this.#owner))
     const page = this.#own(this.#pages.length - 1)
-    page.insert(page.count, key, sum)
+    page.insert(page.count, key, sum, valueLength)
+    this.total = (this.total + sum) | 0
     this.count++
   }
 
-  #insert(key: string, sum: number): void {
+  #insert(key: string, sum: number, valueLength: number): void {
+    this.total = (this.total + sum) | 0
     for (;;) {
       const index = this.#findPage(key)
       const page = this.#own(index)
       const slot = page.findSlot(key)
       if (this.#has(index, slot, key)) {
         this.total = (this.total - page.readSum(slot)) | 0
-        page.bytes.writeInt32LE(sum, page.findEntry(slot))
+        page.update(slot, sum, valueLength)
         return
       }
       if (page.hasRoomFor(key)) {
-        page.insert(slot, key, sum)
+        page.insert(slot, key, sum, valueLength)
         this.count++
         return
       }
