@@ -11,7 +11,7 @@ import type { JobRecord } from './job.js'
 import type { CronKeys, KeyParts, LaneId } from './keys.js'
 import { parseLaneName, WHOLE_GROUP } from './keys.js'
 import { listPeriods } from './pause-record.js'
-import { type NodeCapabilities, Placement } from './placement.js'
+import { Placement } from './placement.js'
 import {
   type AdditionRecord,
   type MarkerRecord,
@@ -57,6 +57,8 @@ export class LiveIndex {
   readonly #lanes = new Map<string, readonly LaneRecords[]>()
   /** Names of the jobs with `after`, by the job that they follow. */
   readonly #followers = new Map<string, Set<string>>()
+  /** Number of jobs with the option `handler`, by its value. */
+  readonly #handlerUses = new Map<string, number>()
   readonly #sharedTicks = new SharedTicks()
   readonly #keys: CronKeys
   readonly #onInvalidRecord: (error: unknown) => void
@@ -64,6 +66,8 @@ export class LiveIndex {
   #placement: Placement | undefined
   /** Incremented when a node joins, leaves, or changes its tags or handlers. */
   membersVersion = 0
+  /** The jobs that the last of those changes concerns. Undefined if it may concern all. */
+  changedJobs: readonly string[] | undefined
 
   /**
    * @param onInvalidRecord called for records that cannot be parsed.
@@ -191,7 +195,10 @@ export class LiveIndex {
     const handlers = member.value.handlers.concat(addition.added)
     const declared = (member.value.declared ?? []).concat(addition.declared)
     this.members.set(addition.addsTo, { ...member, value: { ...member.value, handlers, declared } })
-    this.#changeMembers()
+    this.#placement?.addHandlers(addition.addsTo, addition.added)
+    this.membersVersion++
+    const isShared = addition.added.some((handler) => this.#handlerUses.has(handler))
+    this.changedJobs = isShared ? undefined : addition.added
   }
 
   #toMarker(kv: KeyValue, isEvent: boolean): StoredRecord<MarkerRecord> {
@@ -208,6 +215,7 @@ export class LiveIndex {
     const ticks = this.#sharedTicks.acquire(value)
     this.#releaseJob(name)
     this.jobs.set(name, { value, key, createRevision, modRevision, lease, ticks })
+    this.#countHandler(value, 1)
     const followed = value.after?.job
     if (followed !== undefined)
       this.#followers.set(followed, (this.#followers.get(followed) ?? new Set<string>()).add(name))
@@ -216,16 +224,26 @@ export class LiveIndex {
   /** Undoes what {@link #putJob} has added for the current record of a job. */
   #releaseJob(name: string): void {
     const job = this.jobs.get(name)?.value
-    if (job !== undefined) this.#sharedTicks.release(job)
-    const followed = job?.after?.job
+    if (job === undefined) return
+    this.#sharedTicks.release(job)
+    this.#countHandler(job, -1)
+    const followed = job.after?.job
     if (followed === undefined) return
     const followers = this.#followers.get(followed)!
     followers.delete(name)
     if (followers.size === 0) this.#followers.delete(followed)
   }
 
+  #countHandler({ handler }: JobRecord, change: number): void {
+    if (handler === undefined) return
+    const count = (this.#handlerUses.get(handler) ?? 0) + change
+    if (count === 0) this.#handlerUses.delete(handler)
+    else this.#handlerUses.set(handler, count)
+  }
+
   #changeMembers(): void {
     this.membersVersion++
+    this.changedJobs = undefined
     this.#placement = undefined
   }
 
@@ -260,7 +278,7 @@ export class LiveIndex {
   }
 }
 
-function toCapabilities({ tags, handlers }: MemberRecord): NodeCapabilities {
+function toCapabilities({ tags, handlers }: MemberRecord) {
   return { tags: tags ?? {}, handlers: new Set(handlers) }
 }
 

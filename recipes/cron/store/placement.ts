@@ -40,7 +40,10 @@ export interface Assignment {
   readonly lanes: ReadonlyMap<string, Workers>
 }
 
-type NamedNodes = readonly (readonly [string, NodeCapabilities])[]
+type NamedNodes = readonly (readonly [
+  string,
+  NodeCapabilities & { readonly handlers: Set<string> },
+])[]
 
 /** Upper bound on the sets of nodes whose hashes are kept. */
 const ORDERS_MAX = 1_000
@@ -55,6 +58,11 @@ export class Placement {
   constructor(members: NamedNodes, standbys: NamedNodes) {
     this.#nodes = members
     this.#standbys = standbys
+  }
+
+  addHandlers(member: string, handlers: readonly string[]): void {
+    const [, node] = this.#nodes.find(([name]) => name === member)!
+    for (const handler of handlers) node.handlers.add(handler)
   }
 
   /** Returns the lanes of a job and their nodes. */

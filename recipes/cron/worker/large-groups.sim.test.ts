@@ -1,10 +1,11 @@
 /** Groups with many members, and nodes with many declared jobs. */
 
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import {
   type CronNode,
   CronSimulation,
 } from '../../../test/support/simulated-cluster/cron-simulation.js'
+import { Placement } from '../store/placement.js'
 
 /** A node with a limit on its runs never stands by. */
 const MEMBER = { ttlSeconds: 600, concurrency: 10 }
@@ -88,6 +89,27 @@ describe('a node that declares jobs one after the other', () => {
     const many = await measure(() => declare(sim.createNode('b', {}, { prefix: 'y' }), 200))
     expect(many.bytes / few.bytes).toBeLessThanOrEqual(12)
     expect(await listMemberKeys()).toEqual(['x/g/members/a', 'y/g/members/b'])
+  })
+
+  test('takes two requests for each, and does not examine the others again', async () => {
+    const node = sim.createNode('a')
+    await declare(node, 100)
+    const assign = jest.spyOn(Placement.prototype, 'assign')
+    const before = node.worker.calls.get('Txn')!
+    await declare(node, 100, '@yearly', 100)
+    expect(node.worker.calls.get('Txn')! - before).toBeLessThanOrEqual(202)
+    expect(assign.mock.calls.length).toBeLessThan(1_000)
+    assign.mockRestore()
+  })
+
+  test('runs at once a waiting job that names one of them as its handler', async () => {
+    const node = sim.createNode('a')
+    await declare(node, 20)
+    await sim.put(node, { name: 'other', handler: 'job-20', runInMs: 0 })
+    await sim.run(5_000)
+    await declare(node, 1, '@yearly', 20)
+    await sim.run(100)
+    expect(await sim.settle(node.cron.history('other'))).toHaveLength(1)
   })
 
   test('has them respected at once, and only until it leaves', async () => {
