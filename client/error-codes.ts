@@ -67,7 +67,7 @@ export const ADVICE = {
    * The transaction has more conditions or operations than the server's `--max-txn-ops`, or the
    * `opsMax` of `stm`, allows. Split it.
    *
-   * Nested transactions share the limit with their parents.
+   * Nested transactions share the limit with their parents, and have at most 256 levels.
    */
   'too-many-operations': 'The transaction has too many operations. Split it.',
   /**

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { useSingleMember } from '../../test/support/client/use-single-member.js'
-import { type Client, compare, op, type Txn } from '../index.js'
+import { type Client, compare, type Op, op, type Txn } from '../index.js'
 import type { GetOpResult, OpResult, PutOpResult, TxnResult } from './op-result.js'
 
 let client: Client
@@ -13,6 +13,47 @@ useSingleMember((made) => {
 
 /** True if both types are identical. */
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
+
+describe('nested transactions', () => {
+  const nest = (innermost: Op, levels: number) => {
+    let one = innermost
+    for (let i = 0; i < levels; i++) one = op.txn({ success: [one] })
+    return one
+  }
+
+  // The larger values arrive in parts on the pipeline. A call with metadata is unary.
+  test.each([
+    [1, {}],
+    [700_000, {}],
+    [700_000, { metadata: { a: 'b' } }],
+  ])('that only read values of %i bytes with %j stay out of the log', async (bytes, options) => {
+    const keys = ['a', 'b', 'c', 'd', 'e', 'f']
+    for (const key of keys) await client.kv.put(key, key.repeat(bytes))
+    const inner = op.txn({
+      compare: [compare('a').missing()],
+      success: [op.get('a')],
+      failure: [op.get('b'), nest(op.get({ from: 'c', to: 'f' }), 100), op.get('missing')],
+    })
+    const { raftIndex } = await client.maintenance.status()
+    const { responses } = await client.txn().then(op.get('a'), inner, op.get('f')).commit(options)
+    expect((await client.maintenance.status()).raftIndex).toBe(raftIndex)
+    const listValues = (one: OpResult): string[] => {
+      if (one.type === 'txn') return one.responses.flatMap(listValues)
+      return one.type === 'get' ? [one.kvs.map((kv) => kv.text().at(bytes - 1)).join()] : []
+    }
+    expect(responses[1]).toMatchObject({ succeeded: false })
+    expect(responses.map(listValues)).toEqual([['a'], ['b', 'c,d,e', ''], ['f']])
+  })
+
+  test.each([257, 600, 50_000])('are refused at %i levels', async (levels) => {
+    const txn = client.txn().then(nest(op.put('a', ''), levels))
+    await expect(txn.commit()).rejects.toMatchObject({
+      code: 'too-many-operations',
+      message: expect.stringContaining('more than 256 levels'),
+      outcomeUnknown: false,
+    })
+  })
+})
 
 describe('the result of a transaction', () => {
   test('has a typed result for each operation of the executed branch', async () => {

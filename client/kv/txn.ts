@@ -4,17 +4,13 @@ import type { Calls } from '../calls/calls.js'
 import { checkList } from '../checks.js'
 import { recognizeCopies } from '../copies.js'
 import { describeValue } from '../describe-value.js'
-import { type Intent, invalidArgument } from '../errors.js'
+import { ConclaveError, invalidArgument } from '../errors.js'
 import { type Known, rejectUnknownOptions } from '../options/known-names.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { encodeBytes, type Init } from '../wire/codec.js'
-import {
-  BacklogTerms,
-  type RequestOp,
-  type TxnRequest,
-  type TxnResponse,
-} from '../wire/generated/rpc.js'
+import { BacklogTerms, type TxnRequest, type TxnResponse } from '../wire/generated/rpc.js'
 import { KV } from '../wire/methods.js'
+import { isDeeperThan, isReadOnly, TXN_DEPTH_MAX } from '../wire/txn-shape.js'
 import { Compare } from './compare.js'
 import { Op, type ResultsOf } from './op.js'
 import { type OpResult, type TxnResult, toTxnResult } from './op-result.js'
@@ -112,12 +108,18 @@ export class Txn<
   }
 
   /**
-   * Sends the transaction. If it contains no writes, it is retried after a failure, like any read.
+   * Sends the transaction. If it contains no writes at any depth, it is a read: it adds nothing to
+   * the log of a conclave cluster, and is retried after a failure.
    *
    * @throws {ConclaveError} `outcome-unknown`, `duplicate-key`, `too-many-operations`.
    */
   async commit(options: RequestOptions = {}): Promise<TxnResult<Then, Else>> {
     const request = createTxnRequest(this.#compares, this.#success, this.#failure)
+    if (isDeeperThan(request, TXN_DEPTH_MAX))
+      throw new ConclaveError(
+        'too-many-operations',
+        `The transaction has more than ${TXN_DEPTH_MAX} levels of nested transactions. Put them side by side, or split it.`,
+      )
     if (this.#backlogPrefix !== undefined) request.backlogPrefix = Buffer.from(this.#backlogPrefix)
     if (this.#backlogTerms !== undefined)
       request.backlogTerms = encodeBytes(BacklogTerms, this.#backlogTerms)
@@ -125,7 +127,7 @@ export class Txn<
     const response = await this.#calls.call(
       KV.txn,
       request,
-      findIntent(request),
+      isReadOnly(request) ? 'read' : 'write',
       checkRequestOptions(options, 'txn().commit()'),
     )
     // The response has one result per requested operation.
@@ -201,14 +203,4 @@ function createTxnRequest(
 
 function toWire<T>(one: { readonly wire: T }): T {
   return one.wire
-}
-
-/** Returns `write` if either branch has a put or delete, including in nested transactions. */
-function findIntent({ success = [], failure = [] }: Init<TxnRequest>): Intent {
-  return success.some(isWriteOp) || failure.some(isWriteOp) ? 'write' : 'read'
-}
-
-function isWriteOp(one: Init<RequestOp>): boolean {
-  if (one.requestPut !== undefined || one.requestDeleteRange !== undefined) return true
-  return one.requestTxn !== undefined && findIntent(one.requestTxn) === 'write'
 }

@@ -5,9 +5,10 @@
 
 import { encodeBytes, type Init } from '../wire/codec.js'
 import { type PipelineAnswer, PipelineCall } from '../wire/generated/pipeline.js'
-import type { RequestOp, ResponseHeader, TxnRequest } from '../wire/generated/rpc.js'
+import type { ResponseHeader } from '../wire/generated/rpc.js'
 import type { Method } from '../wire/method.js'
 import { KV, Lease } from '../wire/methods.js'
+import { isReadOnly } from '../wire/txn-shape.js'
 
 type Field = Exclude<keyof PipelineCall & keyof PipelineAnswer, undefined>
 
@@ -51,15 +52,6 @@ function createCallKind<Request, Response extends ResponseWithHeader>(
   return [method.path, row]
 }
 
-/**
- * Whether a transaction contains anything but range operations. Nested transactions count as
- * writes, as they do on the server.
- */
-function isMoreThanRanges({ success = [], failure = [] }: Init<TxnRequest>): boolean {
-  const isRange = (one: Init<RequestOp>) => one.requestRange !== undefined
-  return !(success.every(isRange) && failure.every(isRange))
-}
-
 const KINDS = new Map<string, CallKind>([
   createCallKind(
     KV.range,
@@ -69,7 +61,12 @@ const KINDS = new Map<string, CallKind>([
   ),
   createCallKind(KV.put, 'put', (put) => ({ put })),
   createCallKind(KV.deleteRange, 'deleteRange', (deleteRange) => ({ deleteRange })),
-  createCallKind(KV.txn, 'txn', (txn) => ({ txn }), isMoreThanRanges),
+  createCallKind(
+    KV.txn,
+    'txn',
+    (txn) => ({ txn }),
+    (txn) => !isReadOnly(txn),
+  ),
   createCallKind(KV.compact, 'compaction', (compaction) => ({ compaction })),
   createCallKind(Lease.leaseGrant, 'leaseGrant', (leaseGrant) => ({ leaseGrant })),
   createCallKind(Lease.leaseRevoke, 'leaseRevoke', (leaseRevoke) => ({ leaseRevoke })),

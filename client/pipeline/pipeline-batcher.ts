@@ -8,7 +8,7 @@ import {
   type PipelineRequest,
   type PipelineResponse,
 } from '../wire/generated/pipeline.js'
-import { RangeResponse } from '../wire/generated/rpc.js'
+import { RangeResponse, type TxnResponse } from '../wire/generated/rpc.js'
 import { KV } from '../wire/methods.js'
 import { encodeBatch } from './batch.js'
 import type { CallQueue, Window } from './call-queue.js'
@@ -202,7 +202,7 @@ export class PipelineBatcher {
 
 /** Collects the keys that a member sends ahead of the answer to a large read. */
 class RangeParts {
-  /** Keys by the position of their range in a transaction; 0 for a plain range. */
+  /** Keys by the position of their range among all ranges of a response; 0 for a plain range. */
   readonly #kvs = new Map<number, KeyValue[]>()
 
   /** Decodes a part. Returns false if it is malformed. */
@@ -219,9 +219,14 @@ class RangeParts {
 
   /** Puts the collected keys in front of those in the answer. */
   mergeInto({ range, txn }: PipelineAnswer): void {
+    const ranges = range ? [range] : listRanges(txn)
     for (const [rangeIndex, kvs] of this.#kvs) {
-      const target = range ?? txn?.responses[rangeIndex]?.responseRange
+      const target = ranges[rangeIndex]
       if (target !== undefined) target.kvs = kvs.concat(target.kvs)
     }
   }
+}
+
+function listRanges(txn: TxnResponse | undefined): RangeResponse[] {
+  return txn?.responses.flatMap((one) => one.responseRange ?? listRanges(one.responseTxn)) ?? []
 }

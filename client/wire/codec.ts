@@ -62,10 +62,13 @@ export class InvalidMessage extends Error {
  */
 export const DEPTH_MAX = 1000
 
+/** A message is nested deeper than {@link DEPTH_MAX}. Only transactions can be. */
+export class NestedTooDeep extends InvalidMessage {}
+
 /** Opens a reader, and checks the nesting depth. Used by generated code. */
 export function openReader(source: Reader | Uint8Array, depth: number, name: string): Reader {
   if (depth > DEPTH_MAX)
-    throw new InvalidMessage(`${name}: nested deeper than ${DEPTH_MAX} messages`)
+    throw new NestedTooDeep(`${name}: nested deeper than ${DEPTH_MAX} messages`)
   return source instanceof Uint8Array ? Reader.create(source) : source
 }
 

@@ -19,29 +19,38 @@ import { runInTurns } from '../mvcc/steps.js'
 import type { Store } from '../mvcc/store.js'
 import { storeAt } from '../mvcc/store-at.js'
 import type { StoreView } from '../mvcc/store-view.js'
-import { selectRanges } from '../state/kv/txn.js'
+import { type ExecutionPath, isOperation, selectRanges } from '../state/kv/txn.js'
 
 /** Number of the field `responses` in TxnResponse. */
 const RESPONSES_FIELD = 3
-/** Number of the field `response_range` in ResponseOp. */
+/** Numbers of the fields `response_range` and `response_txn` in ResponseOp. */
 const RESPONSE_RANGE_FIELD = 1
+const RESPONSE_TXN_FIELD = 4
 
 /** The result of a read-only transaction. */
 export interface EncodedTxn {
   readonly revision: number
-  readonly succeeded: boolean
+  readonly path: ExecutionPath
+  /** The results of all ranges of the path, in order. */
   readonly ranges: readonly EncodedRange[]
 }
 
 /** Whether a read-only transaction can run at a revision without yielding to the event loop. */
 export function isSmallTxn(store: Store, request: TxnRequest, revision: number): boolean {
-  const countKeys = (ops: readonly RequestOp[]) =>
-    ops.reduce((sum, op) => sum + countRangeKeys(store, op.requestRange!, revision), 0)
-  let keys = Math.max(countKeys(request.success), countKeys(request.failure))
+  return store.fitsInSlice(countTxnKeys(store, request, revision))
+}
+
+function countTxnKeys(store: Store, request: TxnRequest, revision: number): number {
+  const addKeys = (sum: number, { requestRange, requestTxn }: RequestOp) =>
+    sum +
+    (requestRange
+      ? countRangeKeys(store, requestRange, revision)
+      : countTxnKeys(store, requestTxn!, revision))
+  let keys = Math.max(request.success.reduce(addKeys, 0), request.failure.reduce(addKeys, 0))
   for (const { key, rangeEnd } of request.compare)
     if (rangeEnd.length > 0)
       keys += store.countKeysToRead(toInterval(key, rangeEnd), revision, Number.POSITIVE_INFINITY)
-  return store.fitsInSlice(keys)
+  return keys
 }
 
 /**
@@ -78,7 +87,7 @@ export async function readLargeTxn(
   }
   monitor.store.txns++
   monitor.store.ranges += ranges.length
-  return { revision, succeeded: selected.succeeded, ranges }
+  return { revision, path: selected.path, ranges }
 }
 
 /** Returns the pieces of an encoded RangeResponse. */
@@ -91,11 +100,20 @@ export function toRangePieces(
 
 /** Returns the pieces of an encoded TxnResponse. */
 export function toTxnPieces(
-  { revision, succeeded, ranges }: EncodedTxn,
+  { revision, path, ranges }: EncodedTxn,
   header?: Init<ResponseHeader>,
 ): Uint8Array[] {
-  const responses = ranges.flatMap((range) =>
-    toField(RESPONSES_FIELD, toField(RESPONSE_RANGE_FIELD, toRangePieces(range, { revision }))),
-  )
-  return [encodeBytes(TxnResponse, { header, succeeded }), ...responses]
+  let next = 0
+  const encodeStep = (step: RequestOp | ExecutionPath) =>
+    isOperation(step)
+      ? toField(RESPONSE_RANGE_FIELD, toRangePieces(ranges[next++]!, { revision }))
+      : toField(RESPONSE_TXN_FIELD, encodePath(step, {}))
+  const encodePath = (
+    { succeeded, steps }: ExecutionPath,
+    header: Init<ResponseHeader> | undefined,
+  ): Uint8Array[] => [
+    encodeBytes(TxnResponse, { header, succeeded }),
+    ...steps.flatMap((step) => toField(RESPONSES_FIELD, encodeStep(step))),
+  ]
+  return encodePath(path, header)
 }

@@ -7,10 +7,10 @@
 
 import type { Method } from '../../client/wire/method.js'
 import * as services from '../../client/wire/methods.js'
+import { isReadOnly } from '../../client/wire/txn-shape.js'
 import type { Member } from '../member/member.js'
 import { ADMIN, callEffects, type Effect, USER } from '../state/auth/effects.js'
 import { checkRange, checkTxn } from '../state/kv/check.js'
-import { isReadOnly } from '../state/kv/txn.js'
 
 /** When and how the calls of a method are authorized. */
 type AccessRule<Request> =

@@ -1,5 +1,6 @@
 /** Validates requests before they are executed or proposed. Errors have etcd's codes and texts. */
 
+import { etcdErrors } from '../../client/wire/etcd-errors.js'
 import type {
   DeleteRangeRequest,
   LeaseGrantRequest,
@@ -7,6 +8,7 @@ import type {
   RangeRequest,
   TxnRequest,
 } from '../../client/wire/generated/rpc.js'
+import { isDeeperThan, isReadOnly, TXN_DEPTH_MAX } from '../../client/wire/txn-shape.js'
 import type { Member } from '../member/member.js'
 import { hasBacklog } from '../member/space/backlog-terms.js'
 import {
@@ -16,7 +18,6 @@ import {
   checkTxn,
   prepareLeaseGrant,
 } from '../state/kv/check.js'
-import { isReadOnly } from '../state/kv/txn.js'
 import type { CostlyRequest } from '../state/space/quota.js'
 
 /** The parts of a member that validation needs. */
@@ -51,6 +52,7 @@ export const validateRequest = {
    * @throws the errors of `checkTxn`; for a write, noSpace and the errors of `BacklogLimit`
    */
   txn(member: ValidationContext, request: TxnRequest): (() => void) | undefined {
+    if (isDeeperThan(request, TXN_DEPTH_MAX)) throw etcdErrors.tooManyOps.error()
     checkTxn(request, member.config.maxTxnOps)
     if (isReadOnly(request)) return undefined
     if (hasBacklog(request)) return member.backlogs.admit(request)

@@ -147,8 +147,8 @@ describeWithTools({ etcd }, 'compared with etcd', () => {
       const deep = (levels: number) => async (channel: Channel) =>
         (await channel.call(KV.txn, nested(levels))).succeeded
       expect(await both(deep(128))).toBe(true)
-      expect(await both(deep(129))).toBe('3 etcdserver: too many operations in txn request')
-      expect(await both(deep(400))).toBe('3 etcdserver: too many operations in txn request')
+      for (const levels of [129, 400, 600])
+        expect(await both(deep(levels))).toBe('3 etcdserver: too many operations in txn request')
     })
   })
 

@@ -406,7 +406,7 @@ export interface PipelineResponse {
    * of a range in the next answer.
    */
   rangePart: Uint8Array
-  /** Position of that range in the responses of a transaction; 0 for a plain range. */
+  /** Position of that range among all ranges in the answer, depth first; 0 for a plain range. */
   rangeIndex: number
 }
 /** Codec for `conclavepb.PipelineResponse`. */

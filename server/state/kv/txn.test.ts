@@ -3,9 +3,10 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Init } from '../../../client/wire/codec.js'
 import { RequestOp, type TxnResponse } from '../../../client/wire/generated/rpc.js'
+import { isReadOnly } from '../../../client/wire/txn-shape.js'
 import { compare, op, put, txn } from '../../../test/support/model/requests.js'
 import { MachineBed } from '../../../test/support/state/machine-bed.js'
-import { isReadOnly, isSerializable, readTxn } from './txn.js'
+import { isSerializable, readTxn } from './txn.js'
 
 const nest = (...args: Parameters<typeof txn>) => RequestOp.create({ requestTxn: txn(...args) })
 
@@ -108,10 +109,11 @@ describe('validation', () => {
 })
 
 describe('read-only transactions', () => {
-  test('consist only of ranges, without nesting', () => {
+  test('consist only of ranges, at any depth', () => {
     expect(isReadOnly(txn([], [op.range('a')], [op.range('b')]))).toBe(true)
     expect(isReadOnly(txn([], [op.range('a')], [op.del('b')]))).toBe(false)
-    expect(isReadOnly(txn([], [nest([], [op.range('a')])]))).toBe(false)
+    expect(isReadOnly(txn([], [nest([], [op.range('a')])]))).toBe(true)
+    expect(isReadOnly(txn([], [nest([], [], [nest([], [op.del('a')])])]))).toBe(false)
     expect(isSerializable(txn([], [op.range('a', '', { serializable: true })]))).toBe(true)
     expect(isSerializable(txn([], [op.range('a')]))).toBe(false)
   })
@@ -119,7 +121,8 @@ describe('read-only transactions', () => {
   test('return the same response as if they were applied through the log', async () => {
     const bed = await MachineBed.open()
     bed.ok({ put: put('a', '1') })
-    const request = txn([compare('a', { version: 1 })], [op.range('a'), op.range('a', 'z')])
+    const inner = nest([compare('a', { version: 2 })], [], [nest([], [op.range('a')])])
+    const request = txn([compare('a', { version: 1 })], [op.range('a'), inner, op.range('a', 'z')])
     const read = readTxn(bed.machine.store, request)
     expect(read).toEqual(bed.ok({ txn: request }))
     const future = txn([], [op.range('a', '', { revision: 9 })])

@@ -47,25 +47,13 @@ import { ResponseBudget } from './response-budget.js'
 const SMALL_COMPARES_MAX = 8
 
 /** A transaction whose compares have been evaluated. */
-interface ExecutionPath {
+export interface ExecutionPath {
   readonly succeeded: boolean
   /** Operations, and paths through nested transactions. */
   readonly steps: readonly (RequestOp | ExecutionPath)[]
 }
 
-/**
- * Whether a transaction only reads, so that it needs no log entry. Nested transactions count as
- * writes, as in etcd.
- */
-export function isReadOnly(request: TxnRequest): boolean {
-  return request.success.every(isRead) && request.failure.every(isRead)
-}
-
-function isRead(op: RequestOp): boolean {
-  return op.requestRange !== undefined
-}
-
-/** Whether every range in a read-only transaction accepts stale data. */
+/** Whether a transaction has only ranges that accept stale data. As in etcd, a nested one does not. */
 export function isSerializable(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every((op) => op.requestRange?.serializable)
 }
@@ -116,14 +104,14 @@ export function readTxn(store: ReadableStore, request: TxnRequest): Init<TxnResp
     response: new ResponseBudget(),
     isIncomplete: false,
   }
-  const { succeeded, ranges } = runAtOnce(selectRanges(store, request, budget.stepKeys))
+  const { path } = runAtOnce(selectRanges(store, request, budget.stepKeys))
   const { revision } = store
-  const responses = ranges.map(
-    (range) =>
-      runSmallRange(store, range, revision, budget) ??
-      runAtOnce(runRange(store, range, revision, budget)),
-  )
-  return { header: { revision }, succeeded, responses }
+  const read = (step: RequestOp | ExecutionPath): Init<ResponseOp> =>
+    isOperation(step)
+      ? (runSmallRange(store, step.requestRange!, revision, budget) ??
+        runAtOnce(runRange(store, step.requestRange!, revision, budget)))
+      : toNestedResponse(step, step.steps.map(read))
+  return { header: { revision }, succeeded: path.succeeded, responses: path.steps.map(read) }
 }
 
 /**
@@ -131,21 +119,25 @@ export function readTxn(store: ReadableStore, request: TxnRequest): Init<TxnResp
  * store must not change between the steps.
  *
  * @param stepKeys maximum number of keys to read in one step.
+ * @returns the path, and all of its ranges in order.
  * @throws compacted, futureRev
  */
 export function* selectRanges(
   store: ReadableStore,
   request: TxnRequest,
   stepKeys: number,
-): Steps<{ succeeded: boolean; ranges: RangeRequest[] }> {
-  const { succeeded, steps } = yield* resolvePath(store, request, stepKeys)
-  const ranges = steps.map((step) => {
-    const range = isOperation(step) ? step.requestRange : undefined
+): Steps<{ path: ExecutionPath; ranges: RangeRequest[] }> {
+  const path = yield* resolvePath(store, request, stepKeys)
+  const ranges = listOperations(path).map(({ requestRange: range }) => {
     if (range === undefined) throw new Error('The transaction is not read-only')
     checkRangeState(store, range)
     return range
   })
-  return { succeeded, ranges }
+  return { path, ranges }
+}
+
+function toNestedResponse({ succeeded }: ExecutionPath, responses: Responses): Init<ResponseOp> {
+  return { responseTxn: { header: {}, succeeded, responses } }
 }
 
 /** Like {@link resolvePath} for a few small compares and no nested transaction; else undefined. */
@@ -197,7 +189,8 @@ function addOperations(steps: ExecutionPath['steps'], into: RequestOp[]): Reques
   return into
 }
 
-function isOperation(step: RequestOp | ExecutionPath): step is RequestOp {
+/** Whether a step is no nested transaction. */
+export function isOperation(step: RequestOp | ExecutionPath): step is RequestOp {
   return !('steps' in step)
 }
 
@@ -300,10 +293,7 @@ function runSmall(
 
 function* run(step: RequestOp | ExecutionPath, running: TxnExecution): Steps<Init<ResponseOp>> {
   const { transaction, lessor } = running
-  if (!isOperation(step)) {
-    const responses = yield* runRest(step, running, [])
-    return { responseTxn: { header: {}, succeeded: step.succeeded, responses } }
-  }
+  if (!isOperation(step)) return toNestedResponse(step, yield* runRest(step, running, []))
   const { requestRange, requestDeleteRange } = step
   if (requestRange)
     return yield* runRange(transaction, requestRange, revisionIn(transaction), running)

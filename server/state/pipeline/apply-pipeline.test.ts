@@ -181,6 +181,8 @@ describe('call', () => {
     const text = sessionErrors.numberedRead.text
     expect(client.rejected({ range: range('a') })).toBe(text)
     expect(client.rejected({ txn: txn([], [op.range('a')]) })).toBe(text)
+    // As clients of 0.6 send it.
+    expect(client.send({ txn: txn([], [op.txn([], [op.range('a')])]) })[0]?.txn).toBeDefined()
   })
 
   test('returns an error from the proposer unchanged', async () => {

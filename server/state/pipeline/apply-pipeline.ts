@@ -20,6 +20,7 @@ import type { PipelineBatch } from '../../../client/wire/generated/command.js'
 import { PipelineCall } from '../../../client/wire/generated/pipeline.js'
 import { AlarmType } from '../../../client/wire/generated/rpc.js'
 import { RpcError } from '../../../client/wire/status.js'
+import { isDeeperThan, isReadOnly } from '../../../client/wire/txn-shape.js'
 import type { Steps } from '../../mvcc/steps.js'
 import type { ApplyResponse } from '../applied.js'
 import type { ReplicatedState } from '../apply.js'
@@ -27,7 +28,7 @@ import { authorizeWrite, type Caller, mayUseSession, renewCaller } from '../auth
 import { callEffects } from '../auth/effects.js'
 import { applyCompaction, applyDeleteRange, applyPut } from '../kv/apply-kv.js'
 import { checkDeleteRange, checkTxn } from '../kv/check.js'
-import { applyTxn, isReadOnly } from '../kv/txn.js'
+import { applyTxn } from '../kv/txn.js'
 import { applyLeaseGrant, revokeLease } from '../leases/apply-lease.js'
 import { cost } from '../space/quota.js'
 import { StepBudget } from '../step-budget.js'
@@ -168,7 +169,8 @@ class BatchRun implements PipelineOutcome {
     let answer: Uint8Array
     if (put) answer = encodePutAnswer(this.#report(call, applyPut(state, put)))
     else if (txn) {
-      if (isReadOnly(txn)) throw sessionErrors.numberedRead.error()
+      // Clients of 0.6 number a read with nested transactions, and all members must apply it alike.
+      if (isReadOnly(txn) && !isDeeperThan(txn, 0)) throw sessionErrors.numberedRead.error()
       if (!isChecked) checkTxn(txn, Number.POSITIVE_INFINITY)
       const response = this.#report(call, yield* applyTxn(state, txn, this.#step))
       answer = this.#txnAnswers.encode(response, callsLeft)

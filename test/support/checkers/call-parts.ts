@@ -44,23 +44,24 @@ export function visitOperations(
       else visit(op)
 }
 
-/**
- * Whether the server executes the call without a log entry. As in etcd, a transaction that contains
- * another one always gets an entry, even if it only reads.
- */
+/** Whether the server executes the call without a log entry. */
 export function isRead(call: Call): boolean {
-  if (call.kind === 'range') return true
-  if (call.kind !== 'txn') return false
-  const reads = (op: RequestOp) => op.requestRange !== undefined
-  return call.request.success.every(reads) && call.request.failure.every(reads)
+  if (call.kind !== 'txn') return call.kind === 'range'
+  let reads = true
+  visitOperations(call.request, ({ requestRange }) => {
+    if (requestRange === undefined) reads = false
+  })
+  return reads
 }
 
 /**
  * Whether the call is a serializable read, which may return an old state. For a transaction, all of
- * its ranges must be serializable.
+ * its operations must be serializable ranges.
  */
 export function isSerializable(call: Call): boolean {
-  return isRead(call) && collectRanges(call).every((range) => range.serializable)
+  if (call.kind !== 'txn') return call.kind === 'range' && call.request.serializable
+  const { success, failure } = call.request
+  return [...success, ...failure].every(({ requestRange }) => requestRange?.serializable)
 }
 
 /**

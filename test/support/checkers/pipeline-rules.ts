@@ -22,14 +22,12 @@ import { PipelineCall } from '../../../client/wire/generated/pipeline.js'
 import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import type { Call } from '../model/call.js'
 import { latin1 } from '../model/history.js'
-import { isReadOnlyCall } from '../model/sessions.js'
-import { collectRanges, isSerializable } from './call-parts.js'
+import { collectRanges, isRead, isSerializable } from './call-parts.js'
 import type { CommittedEntry } from './committed.js'
 import { describeOperation } from './describe-value.js'
 import { findDifference } from './difference.js'
 import { toCall } from './log-replay.js'
 import type { Operation, Violation } from './operation.js'
-import { intentOf } from './recorder.js'
 
 /** Input of the checker. */
 export interface PipelineMaterial {
@@ -110,7 +108,7 @@ class PipelineChecker {
     const shared = new Set<string>()
     for (const operation of this.#material.operations) {
       const { call } = operation
-      if (isReadOnlyCall(call) || isSharedRequest(call)) continue
+      if (isRead(call) || isSharedRequest(call)) continue
       const name = toRequestKey(call)
       if (writes.has(name)) shared.add(name)
       else writes.set(name, operation)
@@ -173,8 +171,7 @@ class PipelineChecker {
     for (let id = before.operation.id + 1; id < after.operation.id; id++) {
       const operation = operations[id]!
       const { process, call, answer } = operation
-      if (process !== before.operation.process || isReadOnlyCall(call) || isSharedRequest(call))
-        continue
+      if (process !== before.operation.process || isRead(call) || isSharedRequest(call)) continue
       const mayHaveBeenSent = answer?.kind === 'ok' || answer?.kind === 'unknown'
       if (mayHaveBeenSent && !this.#places.has(operation)) unnumbered.push(operation)
     }
@@ -198,7 +195,7 @@ class PipelineChecker {
         raise(revisionOf(place), operation)
         continue
       }
-      if (!isOrdered(operation) || answer?.kind !== 'ok' || !isReadOnlyCall(call)) continue
+      if (!isOrdered(operation) || answer?.kind !== 'ok' || !isRead(call)) continue
       const revision = answer.response.header?.revision ?? 0
       if (floor !== undefined) this.#reads++
       if (floor !== undefined && revision < floor.revision)
@@ -250,12 +247,9 @@ function toRequestKey(call: Call): string {
 
 /**
  * Whether log entries with this request cannot be assigned to one operation. Unrecorded clients may
- * send the same request: operators compact, and lock holders delete their keys. A transaction with
- * nested reads has a sequence number, but changes nothing and is handled like a read.
+ * send the same request: operators compact, and lock holders delete their keys.
  */
-function isSharedRequest(call: Call): boolean {
-  const { kind } = call
-  if (kind === 'txn') return intentOf(call) === 'read'
+function isSharedRequest({ kind }: Call): boolean {
   return kind === 'compaction' || kind === 'deleteRange' || kind === 'leaseRevoke'
 }
 

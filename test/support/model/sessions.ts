@@ -139,10 +139,7 @@ export function toPipelineError(error: keyof typeof etcdErrors): PipelineError {
   return { status: code, text }
 }
 
-/**
- * Whether a call only reads, and therefore must not have a sequence number. A transaction that
- * contains another one counts as a write.
- */
+/** Whether a call must not have a sequence number. A read with nested transactions may have one. */
 export function isReadOnlyCall(call: Call): boolean {
   if (call.kind !== 'txn') return call.kind === 'range'
   const { success, failure } = call.request

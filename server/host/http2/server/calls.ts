@@ -1,8 +1,9 @@
 /** Passes the messages of calls to their handlers, and sends what the handlers return. */
 
 import { toRpcError } from '../../../../client/host/calls/failure.js'
-import { encodeBytes, Reader } from '../../../../client/wire/codec.js'
+import { encodeBytes, NestedTooDeep, Reader } from '../../../../client/wire/codec.js'
 import { EncodedMessage } from '../../../../client/wire/encoded-message.js'
+import { etcdErrors } from '../../../../client/wire/etcd-errors.js'
 import { RpcError, Status } from '../../../../client/wire/status.js'
 import { CallStream } from '../frames/call-stream.js'
 import { UnreadMessages } from '../frames/unread-messages.js'
@@ -210,6 +211,7 @@ function failCall(
 }
 
 function invalidMessage(error: unknown): RpcError {
+  if (error instanceof NestedTooDeep) return etcdErrors.tooManyOps.error()
   const details = `grpc: error unmarshalling request: ${(error as Error).message}`
   return new RpcError(Status.INTERNAL, details)
 }

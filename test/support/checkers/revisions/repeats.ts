@@ -14,7 +14,7 @@ import {
 } from '../../../../client/wire/generated/rpc.js'
 import type { Call } from '../../model/call.js'
 import { latin1 } from '../../model/history.js'
-import { collectPuts, visitOperations } from '../call-parts.js'
+import { collectPuts, isRead } from '../call-parts.js'
 import type { CommittedEntry } from '../committed.js'
 import { describeOperation } from '../describe-value.js'
 import { toCall } from '../log-replay.js'
@@ -67,7 +67,7 @@ function checkCount({ example, answered, unsure, executed }: RequestCount): Viol
  * unrecorded client.
  */
 function toRequestKey(call: Call, writers: ValueWriters): string | undefined {
-  if (onlyReads(call)) return undefined
+  if (isRead(call)) return undefined
   const unique = collectPuts(call).some(
     ({ key, value }) => value.length > 0 && writers.find(latin1(key), latin1(value)).length === 1,
   )
@@ -84,17 +84,4 @@ function toRequestKey(call: Call, writers: ValueWriters): string | undefined {
  */
 function isOwnKey({ key, rangeEnd }: DeleteRangeRequest, writers: ValueWriters): boolean {
   return rangeEnd.length > 0 || writers.hasKey(latin1(key))
-}
-
-/**
- * Whether the call only reads. A transaction with nested reads also has a log entry, and the client
- * retries it like any read, so the log can contain it several times.
- */
-function onlyReads(call: Call): boolean {
-  if (call.kind !== 'txn') return call.kind === 'range'
-  let reads = true
-  visitOperations(call.request, ({ requestRange }) => {
-    if (requestRange === undefined) reads = false
-  })
-  return reads
 }
