@@ -22,7 +22,7 @@ export interface SpaceAlarmOptions {
 export class SpaceAlarm {
   readonly #options: SpaceAlarmOptions
   /** Whether a proposal for the alarm is in progress. */
-  #isRaising = false
+  #raising: Promise<void> | undefined
   #wasRaisedHere = false
 
   constructor(options: SpaceAlarmOptions) {
@@ -38,7 +38,7 @@ export class SpaceAlarm {
 
   /** Records that the alarm was disarmed. */
   onDisarmed(): void {
-    if (!this.#isRaising) this.#wasRaisedHere = false
+    if (!this.#raising) this.#wasRaisedHere = false
   }
 
   /**
@@ -52,11 +52,15 @@ export class SpaceAlarm {
     throw etcdErrors.noSpace.error()
   }
 
+  /** Resolves when this member's proposal of the alarm has ended; undefined if there is none. */
+  get raising(): Promise<void> | undefined {
+    return this.#raising
+  }
+
   /** Raises the alarm, unless it is active or being raised. */
   raise(): void {
     const { log, selfId, machine, hasRetention, propose } = this.#options
-    if (this.#isRaising || machine().alarms.isActive(AlarmType.NOSPACE)) return
-    this.#isRaising = true
+    if (this.#raising || machine().alarms.isActive(AlarmType.NOSPACE)) return
     this.#wasRaisedHere = true
     const { isMemoryFull, quota, heapQuota, store, lessor } = machine()
     const deletion = hasRetention()
@@ -75,9 +79,9 @@ export class SpaceAlarm {
         remedy: `${deletion}, or raise --quota-backend-bytes`,
       })
     const onSettled = (): void => {
-      this.#isRaising = false
+      this.#raising = undefined
     }
-    propose({
+    this.#raising = propose({
       alarm: { action: AlarmAction.ACTIVATE, memberID: selfId, alarm: AlarmType.NOSPACE },
     }).then(onSettled, onSettled)
   }
