@@ -13,12 +13,12 @@
  * `delete >= a` does not conflict with `put b`. And sibling transactions are checked in order, so
  * `{delete a}, {put a}` is rejected, but `{put a}, {delete a}` is accepted.
  *
- * Deletions are merged into sorted, disjoint spans, because a transaction may contain several
+ * Deleted ranges are merged into sorted, disjoint spans, because a transaction may contain several
  * hundred thousand operations, and comparing all pairs would block the member for minutes.
  */
 
 import { etcdErrors } from '../../../client/wire/etcd-errors.js'
-import type { DeleteRangeRequest, RequestOp } from '../../../client/wire/generated/rpc.js'
+import type { RequestOp } from '../../../client/wire/generated/rpc.js'
 import { decodeKey } from '../../mvcc/interval.js'
 
 interface Span {
@@ -28,8 +28,12 @@ interface Span {
 
 interface Changes {
   readonly puts: ReadonlySet<string>
+  /** The keys and the ranges that are deleted. */
+  readonly deleted: ReadonlySet<string>
   readonly spans: readonly Span[]
 }
+
+const NO_CHANGES: Changes = { puts: new Set(), deleted: new Set(), spans: [] }
 
 /** Checks one branch of a transaction. @throws duplicateKey */
 export function checkDuplicates(ops: readonly RequestOp[]): void {
@@ -49,11 +53,13 @@ function mayConflict(ops: readonly RequestOp[]): boolean {
 }
 
 function collectChanges(ops: readonly RequestOp[]): Changes {
+  if (ops.length === 0) return NO_CHANGES
   const puts = new Set<string>()
-  let spans = collectDeletions(ops)
+  const deleted = new Set<string>()
+  let spans = collectDeletions(ops, deleted)
   const add = (key: string, allowed?: ReadonlySet<string>) => {
     if (puts.has(key) && !allowed?.has(key)) throw etcdErrors.duplicateKey.error()
-    if (isCovered(spans, key)) throw etcdErrors.duplicateKey.error()
+    if (deleted.has(key) || isCovered(spans, key)) throw etcdErrors.duplicateKey.error()
     puts.add(key)
   }
   for (const { requestTxn } of ops) {
@@ -62,27 +68,25 @@ function collectChanges(ops: readonly RequestOp[]): Changes {
     const failure = collectChanges(requestTxn.failure)
     for (const key of success.puts) add(key)
     for (const key of failure.puts) add(key, success.puts)
+    for (const key of success.deleted) deleted.add(key)
+    for (const key of failure.deleted) deleted.add(key)
     spans = mergeSpans(spans, mergeSpans(success.spans, failure.spans))
   }
   for (const { requestPut } of ops) if (requestPut) add(decodeKey(requestPut.key))
-  return { puts, spans }
+  return { puts, deleted, spans }
 }
 
-function collectDeletions(ops: readonly RequestOp[]): readonly Span[] {
+/** Adds the single keys to `deleted`, and returns the ranges. */
+function collectDeletions(ops: readonly RequestOp[], deleted: Set<string>): readonly Span[] {
   const spans: Span[] = []
-  for (const { requestDeleteRange } of ops) {
-    const span = requestDeleteRange && toSpan(requestDeleteRange)
-    if (span && span.from < span.to) spans.push(span)
+  for (const { requestDeleteRange: deletion } of ops) {
+    if (deletion === undefined) continue
+    const [from, to] = [decodeKey(deletion.key), decodeKey(deletion.rangeEnd)]
+    if (to === '') deleted.add(from)
+    // Compared as plain strings, a range end of "\0" gives an empty span.
+    else if (from < to) spans.push({ from, to })
   }
   return joinSpans(spans.sort(byStart))
-}
-
-/**
- * Compares as plain strings: a range end of "\0" sorts before every key and gives an empty span.
- */
-function toSpan({ key, rangeEnd }: DeleteRangeRequest): Span {
-  const from = decodeKey(key)
-  return { from, to: rangeEnd.length === 0 ? `${from}\0` : decodeKey(rangeEnd) }
 }
 
 function byStart(a: Span, b: Span): number {

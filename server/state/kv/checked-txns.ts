@@ -8,7 +8,7 @@ import type { PipelineCall } from '../../../client/wire/generated/pipeline.js'
 
 /** Bounds on the size of a call. Smaller ones are too many to keep, and quick to decode. */
 const CALL_BYTES_MIN = 1024
-const CALL_BYTES_MAX = 32 * 1024
+const CALL_BYTES_MAX = 128 * 1024
 const CALLS_MAX = 8
 
 /** The last few large transactions from pipelines. */
