@@ -5,7 +5,6 @@
  * conditions in ../producer/item-insert.ts make the server choose the same action.
  */
 
-import { parseDeadRecord } from '../store/records.js'
 import type { Located } from './locate.js'
 
 /**
@@ -80,14 +79,13 @@ export const CALL_TABLE: Readonly<Record<ItemState, Row>> = {
  * @param recentMs a letter that died after this time is `failed`. Only `enqueue` and `run` need it.
  */
 export function getItemState(
-  { item, holder, dead, seen }: Located,
+  { item, holder, dead, letter, seen }: Located,
   recentMs = Number.POSITIVE_INFINITY,
 ): ItemState {
   if (item?.record.isCancelled) return holder ? 'cancelling' : 'free'
   if (item && holder) return 'claimed'
   if (item) return item.folder === 'group' ? 'grouped' : item.record.delayMs ? 'delayed' : 'ready'
   if (!dead) return seen ? 'remembered' : 'free'
-  const letter = parseDeadRecord(dead)
   if (letter && letter.diedMs > recentMs) return 'failed'
   return letter?.terms?.holdsGroup ? 'holding' : 'dead'
 }

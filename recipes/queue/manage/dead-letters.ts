@@ -16,6 +16,7 @@ import { compareStrings, SortedList } from '../../core/sorted-list.js'
 import { runRequests } from '../../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../../core/waiting/wait-context.js'
 import { findAction } from '../lookup/call-table.js'
+import { locateLetters } from '../lookup/locate.js'
 import { type Decoder, tryDecodeItemValue } from '../store/item-value.js'
 import { BATCH_KEYS, changeAll, toBatches, toRangeAfter } from '../store/key-batches.js'
 import { getEnding, type QueueKeys } from '../store/keys.js'
@@ -183,7 +184,7 @@ export class DeadLetters<T = unknown> {
     return this.#removeAll(options, async (waiting) => {
       let count = 0
       for (const ids of toBatches(await this.#listInOrder(waiting, isWanted), BATCH_KEYS))
-        count += await this.#changer.change(ids, waiting, requeue)
+        count += await this.#changeLetters(ids, waiting, requeue)
       return count
     })
   }
@@ -196,11 +197,25 @@ export class DeadLetters<T = unknown> {
   /** Deletes all current dead letters and their values, 100 at a time. Returns their number. */
   purgeAll(options: WaitOptions = {}): Promise<number> {
     return this.#removeAll(options, (waiting) =>
-      changeAll(this.#client, this.#keys.all('dead'), waiting, (kvs) => {
-        const ids = kvs.map((kv) => getEnding(kv.keyString))
-        return this.#changer.change(ids, waiting, purge)
-      }),
+      changeAll(
+        this.#client,
+        this.#keys.all('dead'),
+        waiting,
+        (kvs) =>
+          this.#changeLetters(
+            kvs.map((kv) => getEnding(kv.keyString)),
+            waiting,
+            purge,
+          ),
+        { keysOnly: true },
+      ),
     )
+  }
+
+  #changeLetters(ids: readonly string[], waiting: WaitContext, change: Change): Promise<number> {
+    return this.#changer.change(ids, waiting, change, {
+      locateFirst: (reader) => locateLetters(reader, this.#keys, ids, change === purge),
+    })
   }
 
   async #removeOne(id: string, options: WaitOptions, removal: Change): Promise<boolean> {
@@ -221,9 +236,11 @@ export class DeadLetters<T = unknown> {
       (a, b) => a[0] - b[0] || a[1] - b[1] || compareStrings(a[2], b[2]),
     )
     await changeAll(this.#client, this.#keys.all('dead'), waiting, async (kvs) => {
-      for (const kv of kvs)
-        if (isWanted?.(parseDeadRecord(kv)) ?? true)
-          letters.add([...getLetterOrder(kv), getEnding(kv.keyString)])
+      for (const kv of kvs) {
+        const letter = parseDeadRecord(kv)
+        if (isWanted?.(letter) ?? true)
+          letters.add([...getLetterOrder(kv, letter), getEnding(kv.keyString)])
+      }
       return 0
     })
     return letters.toArray().map(([, , id]) => id)

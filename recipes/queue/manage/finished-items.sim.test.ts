@@ -66,6 +66,30 @@ test('an item stays that takes the id and finishes between the read and the dele
   expect(await sim.settle(queue.get('a'))).toMatchObject({ state: 'done', result: 'new' })
 })
 
+test('an item stays that finishes among the listed ones before their deletion', async () => {
+  for (const id of ['a', 'c', 'd']) await sim.settle(queue.run('old', { id }))
+  const admin = sim.createUser('admin')
+  const { client } = admin.worker
+  const createTxn = client.txn.bind(client)
+  let count = 0
+  client.txn = () => {
+    if (++count === 1) sim.cut(admin.worker)
+    return createTxn()
+  }
+  const deleting = admin.queue.deleteFinished({ olderThanMs: 0, timeoutMs: 60_000 })
+  await sim.until('the deletion', () => count === 1)
+  await sim.settle(queue.run('new', { id: 'b' }))
+  await sim.settle(queue.upsert('c', 'new').then(() => queue.result('c')))
+  sim.heal()
+  expect(await sim.settle(deleting)).toBe(2)
+  const { kvs } = await sim.settle(queue.client.kv.getAll({ prefix: 'q/' }))
+  expect(kvs.map((kv) => kv.keyString).filter((key) => /^q.(done|result)/.test(key))).toEqual([
+    'q/done/b',
+    'q/done/c',
+    'q/result/b',
+  ])
+})
+
 test.each([{}, { ids: undefined }, { ids: [], olderThanMs: 0 }, { ids: 'a' }, { olderThanMs: -1 }])(
   'the options %j are refused',
   async (options) => {

@@ -17,10 +17,10 @@ import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../../core/waiti
 import { type KeepingQueue, locateForChange } from '../lookup/cancelled-items.js'
 import type { Located } from '../lookup/locate.js'
 import { retryRequest } from '../store/guarded.js'
-import { changeAll, toBatches } from '../store/key-batches.js'
+import { BATCH_KEYS, readPages, toBatches } from '../store/key-batches.js'
 import { getEnding } from '../store/keys.js'
 import { parseOutcomeRecord } from '../store/outcomes.js'
-import { getNested, hasSucceeded } from '../store/responses.js'
+import { getNested } from '../store/responses.js'
 
 /** Options for `Queue.deleteFinished`. Pass either `ids` or `olderThanMs`. */
 export interface DeleteFinishedOptions extends WaitOptions {
@@ -30,9 +30,13 @@ export interface DeleteFinishedOptions extends WaitOptions {
   readonly olderThanMs?: number | undefined
 }
 
-/** Items per request. The two keys of each may have more than 100 KiB. */
-const BATCH_ITEMS = 25
-const FOLDERS = ['done', 'result'] as const
+/** Keys to read in one request. Each may have more than 100 KiB. */
+const PAGE_KEYS = 200
+/** Results come first, because there are few enough of them to remember their ids. */
+const FOLDERS = ['result', 'done'] as const
+
+/** Keys that were read together, and have no other key between them. */
+type Run = readonly KeyValue[]
 
 /** Deletes finished items, and returns their number. */
 export async function deleteFinished(
@@ -52,54 +56,112 @@ export async function deleteFinished(
   const untilMs = olderThanMs ? client.clock.wall() - olderThanMs : Number.POSITIVE_INFINITY
   const info = { label: `the deletion of finished items in the queue '${keys.name}'` }
   return runRequests(client, info, wait, async (waiting) => {
-    let count = 0
-    const deleteAll = async (all: readonly string[]) => {
-      for (const batch of toBatches(all, BATCH_ITEMS))
-        count += await deleteBatch(queue, batch, untilMs, waiting)
-      return count
+    const deletion = new Deletion(queue, untilMs, waiting)
+    await (chosen ? deletion.deleteIds(chosen) : deletion.deleteAll())
+    return deletion.count
+  })
+}
+
+/** One call to {@link deleteFinished}. */
+class Deletion {
+  /** Number of items of which a key was deleted. */
+  count = 0
+  readonly #queue: KeepingQueue
+  readonly #untilMs: number
+  readonly #waiting: WaitContext
+  /** The ids whose results were deleted, and which therefore count already. */
+  readonly #counted = new Set<string>()
+
+  constructor(queue: KeepingQueue, untilMs: number, waiting: WaitContext) {
+    this.#queue = queue
+    this.#untilMs = untilMs
+    this.#waiting = waiting
+  }
+
+  async deleteIds(ids: readonly string[]): Promise<void> {
+    const [queue, waiting] = [this.#queue, this.#waiting]
+    const listKeys = (id: string) => FOLDERS.map((folder) => queue.keys.in(folder, id))
+    for (const batch of toBatches(ids, BATCH_KEYS)) {
+      const found = await retryRequest(waiting, () =>
+        locateForChange(queue, batch, listKeys, { signal: waiting.signal }),
+      )
+      const listOld = ({ dead, more }: Located) =>
+        more.filter((kv): kv is KeyValue => {
+          const outcome = parseOutcomeRecord(kv)
+          return (
+            !!outcome && outcome.endedMs <= this.#untilMs && !(dead && outcome.state === 'dead')
+          )
+        })
+      await this.#deleteRuns(found.flatMap(listOld).map((kv) => [kv]))
     }
-    if (chosen !== undefined) return deleteAll(chosen)
-    const change = (kvs: readonly KeyValue[]) => deleteAll(kvs.map((kv) => getEnding(kv.keyString)))
-    for (const folder of FOLDERS)
-      await changeAll(client, keys.all(folder), waiting, change, { keysOnly: true })
-    return count
-  })
+  }
+
+  async deleteAll(): Promise<void> {
+    const { client, keys } = this.#queue
+    let startRevision: number | undefined
+    for (const folder of FOLDERS) {
+      for await (const page of readPages(client, keys.all(folder), this.#waiting, {
+        limit: PAGE_KEYS,
+      })) {
+        startRevision ??= page.revision
+        const runs: KeyValue[][] = [[]]
+        // The result of a dead letter or of a cancelled handler needs the state of its id.
+        const unclear: string[] = []
+        for (const kv of page.kvs) {
+          const outcome = parseOutcomeRecord(kv)
+          if (outcome === undefined || outcome.state === 'dead') unclear.push(getId(kv))
+          else if (outcome.endedMs <= this.#untilMs && kv.createRevision <= startRevision) {
+            runs.at(-1)!.push(kv)
+            continue
+          }
+          runs.push([])
+        }
+        await this.#deleteRuns(runs.filter((run) => run.length > 0))
+        await this.deleteIds(unclear)
+      }
+    }
+  }
+
+  async #deleteRuns(runs: readonly Run[]): Promise<void> {
+    const [{ client }, waiting] = [this.#queue, this.#waiting]
+    for (const batch of toBatches(runs, BATCH_KEYS)) {
+      let requests = 0
+      const { responses } = await retryRequest(waiting, () => {
+        requests++
+        return client
+          .txn()
+          .then(...batch.map(createDeletion))
+          .commit({ signal: waiting.signal })
+      })
+      for (const [i, run] of batch.entries()) {
+        const [result] = getNested(responses[i])
+        // A request without a response may have deleted the keys, which are gone in any case.
+        if (result?.type === 'delete') this.#add(requests > 1 ? run : run.slice(0, result.deleted))
+        else if (run.length > 1) await this.#deleteRuns(run.map((kv) => [kv]))
+      }
+    }
+  }
+
+  #add(deleted: Run): void {
+    const results = this.#queue.keys.all('result').prefix
+    for (const kv of deleted) {
+      const id = getId(kv)
+      if (!this.#counted.has(id)) this.count++
+      if (kv.keyString.startsWith(results)) this.#counted.add(id)
+    }
+  }
 }
 
-async function deleteBatch(
-  queue: KeepingQueue,
-  ids: readonly string[],
-  untilMs: number,
-  waiting: WaitContext,
-): Promise<number> {
-  const [{ client, keys }, { signal }] = [queue, waiting]
-  const listKeys = (id: string) => FOLDERS.map((folder) => keys.in(folder, id))
-  const found = await retryRequest(waiting, () => locateForChange(queue, ids, listKeys, { signal }))
-  const listOld = ({ dead, more }: Located) =>
-    more.filter((kv): kv is KeyValue => {
-      const outcome = parseOutcomeRecord(kv)
-      return !!outcome && outcome.endedMs <= untilMs && !(dead && outcome.state === 'dead')
-    })
-  const deletions = found
-    .map(listOld)
-    .filter((kvs) => kvs.length > 0)
-    .map((kvs) => op.txn({ success: kvs.map(createDeletion) }))
-  if (deletions.length === 0) return 0
-  let requests = 0
-  const { responses } = await retryRequest(waiting, () => {
-    requests++
-    return client
-      .txn()
-      .then(...deletions)
-      .commit({ signal })
-  })
-  // A request without a response may have deleted the keys, which are gone in any case.
-  return responses.filter((one) => requests > 1 || getNested(one).some(hasSucceeded)).length
+function getId(kv: KeyValue): string {
+  return getEnding(kv.keyString)
 }
 
-function createDeletion({ key, modRevision }: KeyValue) {
+/** Whatever is written into the range after the read has a later revision than all of its keys. */
+function createDeletion(run: Run) {
+  const range = { from: run[0]!.keyString, to: `${run.at(-1)!.keyString}\0` }
+  const revision = Math.max(...run.map((kv) => kv.modRevision))
   return op.txn({
-    compare: [compare(key).modRevision('=', modRevision)],
-    success: [op.delete(key)],
+    compare: [compare(range).modRevision('<', revision + 1)],
+    success: [op.delete(range)],
   })
 }

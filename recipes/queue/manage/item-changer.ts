@@ -17,14 +17,14 @@ import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.j
 import { explainFullStore } from '../errors.js'
 import { locateForChange } from '../lookup/cancelled-items.js'
 import { guardLocated } from '../lookup/changes.js'
-import type { Located } from '../lookup/locate.js'
+import { createKeyReader, type KeyReader, type Located } from '../lookup/locate.js'
 import { createDoubtError, retryRequest } from '../store/guarded.js'
 import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { InsertTarget } from '../store/marker-lease.js'
 import { createGroupArrivals, createGroupDepartures } from '../store/moves.js'
 import { getResultLeases } from '../store/outcomes.js'
-import { createNonce, encodeRecord, parseDeadRecord } from '../store/records.js'
+import { createNonce, encodeRecord } from '../store/records.js'
 import { hasSucceeded } from '../store/responses.js'
 import type { ChangeContext, ItemWrites } from './item-actions.js'
 import { ItemTurn } from './item-turn.js'
@@ -38,6 +38,8 @@ interface ChangeOptions {
   readonly valueBytes?: number
   /** Only for a single id. Default: a change that loses to another is retried at once. */
   readonly turn?: ItemTurn
+  /** A cheaper lookup of all ids for the first attempt, if the caller knows where they were. */
+  readonly locateFirst?: (reader: KeyReader) => Promise<Located[]>
 }
 
 /** An item needs a nested transaction, and two more for its group. Servers allow 128 operations. */
@@ -88,7 +90,7 @@ export class ItemChanger {
     ids: readonly string[],
     waiting: WaitContext,
     change: Change,
-    { valueBytes = 0, turn }: ChangeOptions = {},
+    { valueBytes = 0, turn, locateFirst }: ChangeOptions = {},
   ): Promise<number> {
     const [{ client, keys }, { signal }] = [this, waiting]
     const nonce = createNonce(client)
@@ -97,9 +99,13 @@ export class ItemChanger {
     let [pending, count, inDoubt, isFull] = [ids, 0, false, false]
     const changePending = async () => {
       const listReceipt = (id: string) => [keys.receipt(id, nonce)]
-      const all = await locateForChange(this, pending, listReceipt, { signal })
+      const locate = locateFirst
+      locateFirst = undefined
+      const all = await (locate?.(createKeyReader(client, { signal })) ??
+        locateForChange(this, pending, listReceipt, { signal }))
       const unchanged = all.filter(({ more: [receipt] }) => receipt === undefined)
-      const found = unchanged.filter((one) => change(one, dryRun) !== undefined)
+      const first = unchanged.findIndex((one) => change(one, dryRun) !== undefined)
+      const found = first < 0 ? [] : unchanged.slice(first)
       count += all.length - unchanged.length
       pending = found.map(({ id }) => id)
       if (pending.length === 0) return
@@ -113,17 +119,17 @@ export class ItemChanger {
       const send = (parts: FairnessParts) => commit(found, context, parts)
       await (turn ? turn.commit(send) : send(NO_PARTS))
     }
-    const grows = ({ item, dead }: Located) =>
-      valueBytes > ((item?.record ?? parseDeadRecord(dead))?.bytes ?? 0)
+    const grows = ({ item, letter }: Located) => valueBytes > ((item?.record ?? letter)?.bytes ?? 0)
     const commit = async (found: Located[], context: ChangeContext, parts: FairnessParts) => {
-      const { txn, sentCount } = this.#createTxn(found, change, nonce, context, parts)
+      const { txn, sent, unsent } = this.#createTxn(found, change, nonce, context, parts)
       if (found.some(grows)) markBacklog(txn, keys.backlog)
       const { responses } = await txn.commit({ signal }).catch((error: unknown) => {
         inDoubt ||= isOutcomeUnknown(error) && !hasCode(error, 'no-space')
         throw error
       })
-      pending = pending.filter((_, i) => i >= sentCount || !hasSucceeded(responses[i]))
-      count += found.length - pending.length
+      const lost = sent.filter((_, i) => !hasSucceeded(responses[i]))
+      count += sent.length - lost.length
+      pending = [...lost, ...unsent].map(({ id }) => id)
       return { succeeded: pending.length === 0 }
     }
     const recover = (error: unknown) => {
@@ -156,10 +162,17 @@ export class ItemChanger {
     const txn = this.client.txn()
     const [arrivals, departures] = [new Set<string | undefined>(), new Set<string | undefined>()]
     const outdated: Record<string, number> = {}
-    let place = 0
-    for (; place < found.length && place + arrivals.size + departures.size < TXN_OPS_MAX; place++) {
-      const one = found[place]!
-      const { ops, arrival, departure } = change(one, { ...context, place })!
+    const [sent, unsent]: [Located[], Located[]] = [[], []]
+    for (const one of found) {
+      const place = sent.length
+      if (place + arrivals.size + departures.size >= TXN_OPS_MAX) {
+        unsent.push(one)
+        continue
+      }
+      const changed = change(one, { ...context, place })
+      if (changed === undefined) continue
+      const { ops, arrival, departure } = changed
+      sent.push(one)
       const receipts = lease ? [op.put(keys.receipt(one.id, nonce), '', { lease })] : []
       const compare = [...guardLocated(keys, one), ...conditions]
       txn.then(op.txn({ compare, success: [...ops, ...receipts, ...writes] }))
@@ -176,8 +189,8 @@ export class ItemChanger {
         [...departures].filter((group) => !arrivals.has(group)),
       ),
     )
-    if (lease && found.some(({ item, holder }) => item && !holder))
+    if (lease && sent.some(({ item, holder }) => item && !holder))
       txn.then(op.put(keys.one('status/removed'), encodeRecord(outdated), { lease }))
-    return { txn, sentCount: place }
+    return { txn, sent, unsent }
   }
 }

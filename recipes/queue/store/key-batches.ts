@@ -1,6 +1,6 @@
 /** Walks over the items or dead letters of a queue, to change each of them. */
 
-import type { Keyspace, KeyValue } from '../../../client/index.js'
+import type { Keyspace, KeyValue, RangeResult } from '../../../client/index.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
 import { retryRequest } from './guarded.js'
 
@@ -18,9 +18,26 @@ export function* toBatches<T>(all: readonly T[], size: number): Generator<T[]> {
   for (let i = 0; i < all.length; i += size) yield all.slice(i, i + size)
 }
 
+/** Reads a folder in pages, each at the latest revision, so that no compaction interrupts it. */
+export async function* readPages(
+  client: Keyspace,
+  range: { readonly prefix: string },
+  waiting: WaitContext,
+  { limit = PAGE_KEYS, keysOnly = false },
+): AsyncGenerator<RangeResult> {
+  for (let after: string | undefined; ;) {
+    const options = { limit, keysOnly, signal: waiting.signal }
+    const page = await retryRequest(waiting, () =>
+      client.kv.getAll(toRangeAfter(range, after), options),
+    )
+    yield page
+    if (!page.more) return
+    after = page.kvs.at(-1)!.keyString
+  }
+}
+
 /**
- * Calls `change` for batches of the keys that exist now, one batch at a time. Each page is read at
- * the latest revision, so a compaction does not interrupt it.
+ * Calls `change` for batches of the keys that exist now, one batch at a time.
  *
  * @param change returns the number of keys that it has changed.
  * @param options.getRevision returns since when the contents of a key have existed.
@@ -35,15 +52,10 @@ export async function changeAll(
 ): Promise<number> {
   let count = 0
   let startRevision: number | undefined
-  for (let after: string | undefined; ;) {
-    const options = { limit: PAGE_KEYS, keysOnly, signal: waiting.signal }
-    const { kvs, more, revision } = await retryRequest(waiting, () =>
-      client.kv.getAll(toRangeAfter(range, after), options),
-    )
+  for await (const { kvs, revision } of readPages(client, range, waiting, { keysOnly })) {
     startRevision ??= revision
     const older = kvs.filter((kv) => getRevision(kv) <= startRevision!)
     for (const batch of toBatches(older, BATCH_KEYS)) count += await change(batch, startRevision)
-    if (!more) return count
-    after = kvs.at(-1)!.keyString
   }
+  return count
 }
