@@ -145,7 +145,7 @@ describe('pipelined calls', () => {
     await client.rpc(KV.range, { key: Buffer.from('a') }, { intent: 'write' })
     await client.rpc(KV.put, { key: Buffer.from('a') }, { intent: 'read' })
     const calls = first.streams.flatMap(({ calls }) => calls)
-    expect(calls.map(({ sequence }) => sequence)).toEqual([0, 1, 0, 2])
+    expect(calls.map(({ sequence }) => sequence)).toEqual([0, 0, 0, 1])
   })
 
   test('that grant a lease choose its id, so that they can be retried', async () => {

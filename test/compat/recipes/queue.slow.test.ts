@@ -13,6 +13,19 @@ import {
 import { onServers } from './on-servers.js'
 
 onServers((server) => {
+  test('deleteFinished and purge delete more items than fit into one transaction', async () => {
+    const queue = new Queue<number>(server.client(), 'bulk', { keep: { done: { count: 1_000 } } })
+    await queue.enqueueMany(Array.from({ length: 300 }, (_, value) => ({ value, id: `${value}` })))
+    for (let i = 0; i < 5; i++) {
+      const items = await queue.claim({ max: 30 })
+      await Promise.all(items.map((item) => item.ack()))
+    }
+    const left = await queue.length()
+    expect(await queue.deleteFinished({ olderThanMs: 0 })).toBe(300 - left)
+    await queue.close()
+    expect(await new Queue(server.client(), 'bulk').purge()).toBe(left)
+  })
+
   test('a queue gives each item to one consumer, by priority, and keeps dead letters', async () => {
     const queues = [1, 2, 3].map(() => new Queue<number>(server.client(), 'queue'))
     const [queue] = queues
