@@ -4,6 +4,7 @@ import { orUsage, printUsage, UsageError } from '../support/command-line.js'
 import { useOwnTemporaryDirectory } from '../support/processes/end-with-parent.js'
 import { benchAbuse } from './abuse/bench.js'
 import { benchAuthorize } from './authorize.js'
+import { benchBreadth } from './breadth/bench.js'
 import { benchDashboard } from './dashboard/bench.js'
 import { benchFailover } from './failover.js'
 import { benchGo } from './go.js'
@@ -19,6 +20,7 @@ const BENCHMARKS = {
   go: benchGo,
   recipes: benchRecipes,
   peers: benchPeers,
+  breadth: benchBreadth,
   handover: benchHandover,
   stalls: benchStalls,
   operations: benchOperations,
