@@ -19,7 +19,10 @@ process.stderr.on('error', () => {})
 
 const EXIT_DELAY_MS = 100
 
-process.exitCode = await main(process.argv.slice(2))
+/** Resolves when the command has ended. The bundle is CommonJS, which cannot await it. */
+export const finished = main(process.argv.slice(2)).then((exitCode) => {
+  process.exitCode = exitCode
+})
 
 async function main(args: readonly string[]): Promise<number> {
   if (args[0] === 'proc') {

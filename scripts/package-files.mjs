@@ -1,7 +1,7 @@
 /**
  * Turns the compiler's output in `dist` into the files that a package ships: ES modules, CommonJS
- * for loaders that cannot require those (such as Jest), and one set of declarations for both. A
- * few large files load three times faster than hundreds of small ones.
+ * for loaders that cannot require those (such as Jest), one set of declarations for both, and the
+ * command. A few large files load three times faster than hundreds of small ones.
  */
 
 import { readFile, rm, writeFile } from 'node:fs/promises'
@@ -22,10 +22,16 @@ export const MANIFEST = JSON.parse(await readFile(join(ROOT, 'package.json'), 'u
 export const SOURCE = 'conclave-source'
 
 const DIST = join(ROOT, 'dist')
+const ERRORS = join(DIST, 'client/errors.js')
 /** Stays a file of its own, because it must run before the packages that its importers load. */
 const PRELUDE = 'bundled-require.js'
 /** Only grpc-js's debugging and load reporting services load this package, and nothing starts them. */
 const UNUSED_PACKAGE = '@grpc/proto-loader'
+/**
+ * Packages that nearly every command loads. Their copies inside the command load in a third of the
+ * time that the installed files need.
+ */
+const COMMAND_PACKAGES = ['@grpc/grpc-js', 'commander', 'protobufjs']
 /** Id of a module without code. */
 const EMPTY = '\0empty'
 /** Upper bound on the modules of a chunk that is named after one of them. */
@@ -51,39 +57,36 @@ export async function writePackageFiles(manifest, directory, isIncluded = () => 
         join(DIST, MANIFEST.exports[path][SOURCE].replace(/\.ts$/, '.js')),
       ]),
   )
-  const command = manifest.bin && { main: join(DIST, 'cli/start.js') }
   const { dependencies, optionalDependencies, peerDependencies } = manifest
   const installed = { ...dependencies, ...optionalDependencies, ...peerDependencies }
   const included = new Set()
   const resolvePackage = (id, importer) => {
-    const name = /^(@[^/]+\/)?[^/]+/.exec(id)[0]
+    const name = toPackageName(id)
     if (isBuiltin(id) || (name in installed && !isIncluded(name, relative(DIST, importer))))
       return id
     included.add(id)
     return join(out, 'vendor', `${toFileName(id)}.cjs`)
   }
-  const library = await writeModules(entries, join(out, 'cjs'), 'cjs', resolvePackage)
-  const groups = keepRecipeChunks(library)
-  await Promise.all([
-    writeModules({ ...entries, ...command }, join(out, 'esm'), 'esm', resolvePackage, groups),
+  const [commandModules] = await Promise.all([
+    manifest.bin ? writeCommand(join(out, 'command'), resolvePackage) : [],
+    writeModules(entries, join(out, 'cjs'), 'cjs', resolvePackage),
+    writeModules(entries, join(out, 'esm'), 'esm', resolvePackage),
     writeDeclarations(entries, DIST, join(out, 'types')),
   ])
   const vendorModules = await writeIncluded([...included].sort(), join(out, 'vendor'))
-  await describeIncluded(manifest, [...vendorModules, ...pageModules], out)
+  await describeIncluded(manifest, [...commandModules, ...vendorModules, ...pageModules], out)
 }
 
 /**
- * Returns the groups that keep the recipes in the chunks which they have without the command. Each
- * subcommand that uses a part of a chunk would split it, and applications would load more files.
+ * Bundles the command, as CommonJS, which Node loads faster. It shares no file with the library:
+ * each subcommand would split the library's chunks, and load code that only the library exports.
  */
-function keepRecipeChunks(chunks) {
-  return chunks
-    .filter(({ isEntry }) => !isEntry)
-    .map(({ name, moduleIds }) => ({
-      name,
-      test: (id) => id.startsWith(join(DIST, 'recipes')) && moduleIds.includes(id),
-      includeDependenciesRecursively: false,
-    }))
+function writeCommand(dir, resolvePackage) {
+  return writeModules({ main: join(DIST, 'cli/start.js') }, dir, 'cjs', (id, importer) =>
+    importer.startsWith(DIST) && !COMMAND_PACKAGES.includes(toPackageName(id))
+      ? resolvePackage(id, importer)
+      : undefined,
+  )
 }
 
 /**
@@ -102,8 +105,12 @@ function nameChunk({ name, moduleIds, isDynamicEntry }) {
   return [...new Set(folders.slice(0, 3).join('-').split('-'))].join('-')
 }
 
-/** Bundles our modules and returns the chunks. Entry points share modules through `chunks`. */
-async function writeModules(input, dir, format, resolvePackage, groups) {
+/**
+ * Bundles our modules and returns their paths. Entry points share modules through `chunks`.
+ *
+ * @param resolvePackage returns what to import for a package, or undefined to bundle it.
+ */
+async function writeModules(input, dir, format, resolvePackage) {
   const extension = format === 'esm' ? 'js' : 'cjs'
   const prelude = join(dir, PRELUDE)
   const plugin = {
@@ -112,9 +119,9 @@ async function writeModules(input, dir, format, resolvePackage, groups) {
       if (basename(id) === PRELUDE)
         return format === 'esm' ? { id: prelude, external: 'absolute' } : EMPTY
       if (importer === undefined || /^[.#]/.test(id)) return null
-      return { id: resolvePackage(id, importer), external: 'absolute' }
+      const imported = resolvePackage(id, importer)
+      return imported === undefined ? null : { id: imported, external: 'absolute' }
     },
-    load: (id) => (id === EMPTY ? '' : null),
     renderChunk(code, { fileName }) {
       // Files of the package outside of the bundle are imported by their relative path.
       return code.replace(/(?<=from |import |import\(|require\()"(?:[^"\\]|\\.)+"/g, (quoted) => {
@@ -127,30 +134,26 @@ async function writeModules(input, dir, format, resolvePackage, groups) {
       })
     },
   }
-  const { output } = await bundle(input, plugin, {
+  const modules = await bundle(input, [plugin], {
     dir,
     format,
     entryFileNames: `[name].${extension}`,
     chunkFileNames: (chunk) => `chunks/${nameChunk(chunk)}.${extension}`,
-    ...(groups && { codeSplitting: { groups } }),
+    // A program's bundler drops unused files whole, so the errors come without the rest of the client.
+    codeSplitting: { groups: [{ name: 'errors', test: (id) => id === ERRORS }] },
   })
   if (format === 'esm') {
     const code = await readFile(join(DIST, 'client/host', PRELUDE), 'utf8')
     await writeFile(prelude, code.replace(/^\/\/# sourceMappingURL=.*/m, ''))
   }
-  return output
+  return modules
 }
 
 /** Writes other packages as CommonJS, which both of our formats can load. Returns their modules. */
 async function writeIncluded(ids, dir) {
-  const plugin = {
-    name: 'unused-package',
-    resolveId: (id) => (id === UNUSED_PACKAGE ? EMPTY : null),
-    load: (id) => (id === EMPTY ? 'module.exports = {}' : null),
-  }
   const input = Object.fromEntries(ids.map((id) => [toFileName(id), id]))
   const names = { entryFileNames: 'chunks/[name].cjs', chunkFileNames: 'chunks/[name].cjs' }
-  const { output } = await bundle(input, plugin, { dir, format: 'cjs', ...names })
+  const modules = await bundle(input, [], { dir, format: 'cjs', ...names })
   // An `import` scans a CommonJS file for its exports, which is slow. A short file lists them.
   for (const [file, id] of Object.entries(input)) {
     const exported = Object.keys(await import(id)).filter((name) =>
@@ -160,18 +163,23 @@ async function writeIncluded(ids, dir) {
     const code = `const all = require('./chunks/${file}.cjs')\n${lines.join('')}`
     await writeFile(join(dir, `${file}.cjs`), code)
   }
-  return output.flatMap(({ moduleIds }) => moduleIds)
+  return modules
 }
 
-function bundle(input, plugin, output) {
-  return build({
+/** Writes a bundle, and returns the paths of its modules. */
+async function bundle(input, plugins, output) {
+  const emptyModules = {
+    name: 'empty-modules',
+    resolveId: (id) => (id === UNUSED_PACKAGE ? EMPTY : null),
+    load: (id) => (id === EMPTY ? '' : null),
+  }
+  const { output: chunks } = await build({
     input,
     cwd: ROOT,
     platform: 'node',
     tsconfig: false,
-    plugins: [plugin],
-    // Groups that leave out their dependencies need this. A test checks that no export is added.
-    preserveEntrySignatures: output.codeSplitting ? 'allow-extension' : 'strict',
+    plugins: [emptyModules, ...plugins],
+    preserveEntrySignatures: 'strict',
     checks: { pluginTimings: false },
     onLog(level, { message }) {
       if (level === 'warn') throw new Error(message)
@@ -186,6 +194,11 @@ function bundle(input, plugin, output) {
       ...output,
     },
   })
+  return chunks.flatMap(({ moduleIds }) => moduleIds)
+}
+
+function toPackageName(id) {
+  return /^(@[^/]+\/)?[^/]+/.exec(id)[0]
 }
 
 function toFileName(id) {

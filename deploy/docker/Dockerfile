@@ -13,7 +13,7 @@ RUN npm ci --ignore-scripts --no-audit --omit=dev \
  && rm -rf node_modules/*/prebuilds/android-* node_modules/*/prebuilds/darwin-* \
            node_modules/*/prebuilds/ios-* node_modules/*/prebuilds/win32-*
 RUN mkdir -p image/bin image/dist/package image/dist/server/cli volume \
- && mv dist/package/esm dist/package/vendor image/dist/package \
+ && mv dist/package/command dist/package/vendor image/dist/package \
  && mv dist/server/cli/main.js image/dist/server/cli \
  && mv node_modules package.json LICENSE NOTICE deploy/docker/health-check.mjs image \
  && ln -s ../dist/server/cli/main.js image/bin/conclave \

@@ -6,7 +6,7 @@
  */
 
 import { existsSync } from 'node:fs'
-import { cp, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { builtinModules } from 'node:module'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
@@ -207,7 +207,7 @@ describe('a program', () => {
     })
     const own = Object.keys(metafile.inputs).filter((id) => id.includes('node_modules/conclave/'))
     expect(own.length).toBeGreaterThan(0)
-    expect(own.length).toBeLessThan(65)
+    expect(own.length).toBeLessThan(30)
   })
 
   test('sees the names of functions and classes in stack traces', async () => {
@@ -229,6 +229,37 @@ describe('a program', () => {
     const [endpoint] = cluster.endpoints
     const output = await runNode(['--no-warnings', 'client.cjs', endpoint!], at)
     expect(output).toEqual({ stdout: 'works\n', stderr: '', code: 0 })
+  })
+})
+
+describe('the command get', () => {
+  /** Runs it in a project that has only the one package which it loads. */
+  async function runGet(at: string, ...nodeFlags: string[]) {
+    const main = join(at, 'node_modules/conclave', json.bin.conclave)
+    const args = [...nodeFlags, main, '--endpoints', cluster.endpoints[0]!, 'get', 'missing']
+    return runProgram(process.execPath, args, { cwd: at, env: { TMPDIR: join(at, 'tmp') } })
+  }
+
+  test('loads no recipe and no member, and caches its code only in the package', async () => {
+    const spy = `process.on('exit', () => console.log(Object.keys(require.cache).join('\\n')))`
+    const at = await packed.program('get', ['eventemitter3'], { 'spy.cjs': spy })
+    await mkdir(join(at, 'tmp'))
+    const { stdout, ...rest } = await runGet(at, '--require', './spy.cjs')
+    expect(rest).toEqual({ stderr: '', code: 0 })
+    const files = stdout.trim().split('\n')
+    const code = await Promise.all(files.map((file) => readFile(file, 'utf8')))
+    const sources = code.join('\n').match(/(?<=^\/\/ dist\/).*/gm)!
+    expect(sources).toContain('client/client.js')
+    const unused = /^(recipes\/(coordinator|cron|locks|queue)|server\/(member|state))\//
+    expect(sources.filter((path) => unused.test(path))).toEqual([])
+    expect(await readdir(join(at, 'tmp'))).toEqual([])
+    expect(await readdir(join(at, 'node_modules/conclave/dist/compile-cache'))).toHaveLength(1)
+  })
+
+  test('works if it cannot write its cache', async () => {
+    const at = await packed.program('get-uncached', ['eventemitter3'], {})
+    await write(at, 'node_modules/conclave/dist/compile-cache', 'not a folder')
+    expect(await runGet(at)).toEqual({ stdout: '', stderr: '', code: 0 })
   })
 })
 
@@ -271,7 +302,7 @@ describe('a client', () => {
       'client.cjs': USES_CLIENT_CJS,
       'spy.cjs': PROTO_SPY,
     })
-    await rm(join(at, 'node_modules/conclave/dist/package/esm/chunks/start-server.js'))
+    await rm(join(at, 'node_modules/conclave/dist/package/esm/server.js'))
   })
 
   test('works without the dependencies of the server, reads no .proto file, and exits', async () => {

@@ -27,7 +27,6 @@ import { restoreArguments } from '../../core/flags/word-bytes.js'
 import { LineReader } from '../../core/input/line-reader.js'
 import { splitWords } from '../../core/input/split-words.js'
 import type { WatchAnswer } from '../../core/output/output.js'
-import { runChild } from './child.js'
 import {
   parseWatchArguments,
   toWatchRange,
@@ -95,6 +94,8 @@ async function printEvents(
 }
 
 async function runForEach(command: readonly string[], { events }: WatchAnswer, revision: number) {
+  // All commands load this file for its flags, and few run a program.
+  const { runChild } = await import('./child.js')
   for (const { type, kv } of events) {
     const code = await runChild(command, {
       ETCD_WATCH_REVISION: `${revision}`,

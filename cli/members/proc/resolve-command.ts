@@ -8,7 +8,7 @@ import { expandVariables } from './env-file.js'
 /** Program and first argument that run the `conclave` command. */
 export const CONCLAVE_ARGV = [
   process.execPath,
-  resolve(PACKAGE_ROOT, 'dist/package/esm/main.js'),
+  resolve(PACKAGE_ROOT, 'dist/server/cli/main.js'),
 ] as const
 
 const WORD = String.raw`(?:'[^']*'|"[^"]*"|[^\s'";&|])*`

@@ -1,6 +1,6 @@
 /** The renewal thread's gRPC calls, on Node's HTTP/2. */
 
-import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
+import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2'
 import { connect as connectSocket, type LookupFunction, type Socket } from 'node:net'
 import { unescape as decodePercents } from 'node:querystring'
 import { RpcError, Status } from '../../wire/status.js'
@@ -47,6 +47,8 @@ export class ThreadConnection implements RenewalConnection {
         ? { path: name }
         : { host, port, noDelay: true, autoSelectFamily: true, ...(lookup && { lookup }) },
     )
+    // Most threads never connect, and loading this module is a third of a thread's start.
+    const { connect } = process.getBuiltinModule('node:http2')
     let onReady = () => {}
     const socket = tlsTarget
       ? connectTls(plain, tlsTarget, () => onReady())
