@@ -28,10 +28,10 @@ const PRELUDE = 'bundled-require.js'
 /** Only grpc-js's debugging and load reporting services load this package, and nothing starts them. */
 const UNUSED_PACKAGE = '@grpc/proto-loader'
 /**
- * Packages that nearly every command loads. Their copies inside the command load in a third of the
- * time that the installed files need.
+ * Packages that the command includes. Their copies load in a third of the time that the installed
+ * files need, and CommonJS would not find the default export of `p-retry`, an ES module.
  */
-const COMMAND_PACKAGES = ['@grpc/grpc-js', 'commander', 'protobufjs']
+const COMMAND_PACKAGES = ['@grpc/grpc-js', 'commander', 'p-retry', 'protobufjs']
 /** Id of a module without code. */
 const EMPTY = '\0empty'
 /** Upper bound on the modules of a chunk that is named after one of them. */
@@ -82,11 +82,17 @@ export async function writePackageFiles(manifest, directory, isIncluded = () => 
  * each subcommand would split the library's chunks, and load code that only the library exports.
  */
 function writeCommand(dir, resolvePackage) {
-  return writeModules({ main: join(DIST, 'cli/start.js') }, dir, 'cjs', (id, importer) =>
+  const resolveOthers = (id, importer) =>
     importer.startsWith(DIST) && !COMMAND_PACKAGES.includes(toPackageName(id))
       ? resolvePackage(id, importer)
-      : undefined,
-  )
+      : undefined
+  // Short names of variables save a quarter of the size. Lines and names of functions stay.
+  const minify = {
+    mangle: { keepNames: { function: true, class: true } },
+    compress: false,
+    codegen: { removeWhitespace: false },
+  }
+  return writeModules({ main: join(DIST, 'cli/start.js') }, dir, 'cjs', resolveOthers, { minify })
 }
 
 /**
@@ -110,7 +116,7 @@ function nameChunk({ name, moduleIds, isDynamicEntry }) {
  *
  * @param resolvePackage returns what to import for a package, or undefined to bundle it.
  */
-async function writeModules(input, dir, format, resolvePackage) {
+async function writeModules(input, dir, format, resolvePackage, options = {}) {
   const extension = format === 'esm' ? 'js' : 'cjs'
   const prelude = join(dir, PRELUDE)
   const plugin = {
@@ -141,6 +147,7 @@ async function writeModules(input, dir, format, resolvePackage) {
     chunkFileNames: (chunk) => `chunks/${nameChunk(chunk)}.${extension}`,
     // A program's bundler drops unused files whole, so the errors come without the rest of the client.
     codeSplitting: { groups: [{ name: 'errors', test: (id) => id === ERRORS }] },
+    ...options,
   })
   if (format === 'esm') {
     const code = await readFile(join(DIST, 'client/host', PRELUDE), 'utf8')
