@@ -32,6 +32,12 @@ const UNUSED_PACKAGE = '@grpc/proto-loader'
  * files need, and CommonJS would not find the default export of `p-retry`, an ES module.
  */
 const COMMAND_PACKAGES = ['@grpc/grpc-js', 'commander', 'p-retry', 'protobufjs']
+/** Saves a fifth of the size. Stack traces keep their lines, and the names of functions and classes. */
+const SHORT_VARIABLES = {
+  mangle: { keepNames: { function: true, class: true } },
+  compress: false,
+  codegen: { removeWhitespace: false },
+}
 /** Id of a module without code. */
 const EMPTY = '\0empty'
 /** Upper bound on the modules of a chunk that is named after one of them. */
@@ -86,13 +92,7 @@ function writeCommand(dir, resolvePackage) {
     importer.startsWith(DIST) && !COMMAND_PACKAGES.includes(toPackageName(id))
       ? resolvePackage(id, importer)
       : undefined
-  // Short names of variables save a quarter of the size. Lines and names of functions stay.
-  const minify = {
-    mangle: { keepNames: { function: true, class: true } },
-    compress: false,
-    codegen: { removeWhitespace: false },
-  }
-  return writeModules({ main: join(DIST, 'cli/start.js') }, dir, 'cjs', resolveOthers, { minify })
+  return writeModules({ main: join(DIST, 'cli/start.js') }, dir, 'cjs', resolveOthers)
 }
 
 /**
@@ -116,7 +116,7 @@ function nameChunk({ name, moduleIds, isDynamicEntry }) {
  *
  * @param resolvePackage returns what to import for a package, or undefined to bundle it.
  */
-async function writeModules(input, dir, format, resolvePackage, options = {}) {
+async function writeModules(input, dir, format, resolvePackage) {
   const extension = format === 'esm' ? 'js' : 'cjs'
   const prelude = join(dir, PRELUDE)
   const plugin = {
@@ -147,7 +147,7 @@ async function writeModules(input, dir, format, resolvePackage, options = {}) {
     chunkFileNames: (chunk) => `chunks/${nameChunk(chunk)}.${extension}`,
     // A program's bundler drops unused files whole, so the errors come without the rest of the client.
     codeSplitting: { groups: [{ name: 'errors', test: (id) => id === ERRORS }] },
-    ...options,
+    ...(format === 'cjs' && { minify: SHORT_VARIABLES }),
   })
   if (format === 'esm') {
     const code = await readFile(join(DIST, 'client/host', PRELUDE), 'utf8')
