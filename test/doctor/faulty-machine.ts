@@ -5,7 +5,8 @@
  */
 
 import fs from 'node:fs'
-import { register, syncBuiltinESMExports } from 'node:module'
+import { registerHooks, syncBuiltinESMExports } from 'node:module'
+import { CONCLAVE_VERSION } from '../../server/config/version.js'
 
 const { writeMs, version, clockMs } = Object.fromEntries(new URL(import.meta.url).searchParams)
 
@@ -17,15 +18,15 @@ if (writeMs !== undefined) {
   syncBuiltinESMExports()
 }
 
-if (version !== undefined) {
-  const hooks = `export async function load(url, context, next) {
-    const loaded = await next(url, context)
-    if (!url.endsWith('/version.js')) return loaded
-    const source = String(loaded.source).replace(/(CONCLAVE_VERSION = )"[^"]*"/, '$1"${version}"')
-    return { ...loaded, source }
-  }`
-  register(`data:text/javascript,${encodeURIComponent(hooks)}`)
-}
+if (version !== undefined)
+  registerHooks({
+    load(url, context, next) {
+      const loaded = next(url, context)
+      if (!url.includes('/package/command/')) return loaded
+      const literal = new RegExp(`(?<=["'\`])${RegExp.escape(CONCLAVE_VERSION)}(?=["'\`])`, 'g')
+      return { ...loaded, source: String(loaded.source).replace(literal, version) }
+    },
+  })
 
 if (clockMs !== undefined) {
   const { now } = Date
