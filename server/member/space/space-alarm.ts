@@ -21,7 +21,7 @@ export interface SpaceAlarmOptions {
 /** The NOSPACE alarm of one member. */
 export class SpaceAlarm {
   readonly #options: SpaceAlarmOptions
-  /** Whether a proposal for the alarm is in progress. */
+  /** The proposal of the alarm, while it is in progress. */
   #raising: Promise<void> | undefined
   #wasRaisedHere = false
 
