@@ -17,6 +17,7 @@ export {
   checkPositiveMs,
   checkString,
 } from './checks.js'
+export { ClientMap } from './client-map.js'
 export { recognizeCopies, shareWithCopies } from './copies.js'
 export { describeValue } from './describe-value.js'
 export { asBuiltIn, invalidArgument } from './errors.js'

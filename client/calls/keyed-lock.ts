@@ -1,5 +1,6 @@
 /** Runs the calls of one client that concern one key in the order in which they were made. */
 
+import { ClientMap } from '../client-map.js'
 import type { Clock, Timer } from '../host/clock.js'
 
 /**
@@ -33,11 +34,7 @@ export interface Wait {
   throwIfEnded(): void
 }
 
-const allLines = new WeakMap<Owner, Map<string, Line>>()
-
-function getLines(owner: Owner): Map<string, Line> {
-  return allLines.get(owner) ?? allLines.set(owner, new Map()).get(owner)!
-}
+const lines = new ClientMap<Line>()
 
 /** One caller's handle on an in-process lock, which is chosen by name. Call {@link release} when done. */
 export class KeyedLock {
@@ -53,9 +50,9 @@ export class KeyedLock {
   /** Acquires the lock if that needs no wait, or keeps it for another attempt. */
   tryAcquire(name: string): boolean {
     if (name !== this.#line?.name) this.release()
-    const lines = getLines(this.#client)
-    const line = lines.get(name) ?? { name, holders: new Set(), waiting: new Map() }
-    lines.set(name, line)
+    const line =
+      lines.get(this.#client, name) ??
+      lines.set(this.#client, name, { name, holders: new Set(), waiting: new Map() })
     this.#line = line
     if (line.waiting.size === 0 && this.#fits(line)) line.holders.add(this)
     if (line.holders.has(this)) this.#restartTimer(line)
@@ -81,7 +78,7 @@ export class KeyedLock {
   release(): void {
     const line = this.#line
     this.#line = undefined
-    if (line === undefined || line !== getLines(this.#client).get(line.name)) return
+    if (line === undefined || line !== lines.get(this.#client, line.name)) return
     const wasHeld = line.holders.delete(this)
     line.waiting.delete(this)
     for (const [next, wake] of line.waiting) {
@@ -91,7 +88,7 @@ export class KeyedLock {
       wake()
     }
     if (wasHeld) this.#restartTimer(line)
-    if (line.holders.size === 0) getLines(this.#client).delete(line.name)
+    if (line.holders.size === 0) lines.delete(this.#client, line.name)
   }
 
   #fits({ holders: [holder] }: Line): boolean {
@@ -103,7 +100,7 @@ export class KeyedLock {
     line.timer = undefined
     if (this.#mode !== 'advisory' || line.waiting.size === 0) return
     line.timer = this.#client.clock.after(ADVISORY_MS, () => {
-      getLines(this.#client).delete(line.name)
+      lines.delete(this.#client, line.name)
       for (const wake of line.waiting.values()) wake()
     })
   }
@@ -135,7 +132,7 @@ export function withBusyLocks<T>(
   names: readonly string[],
   run: () => Promise<T>,
 ): Promise<T> {
-  const busy = names.filter((name) => getLines(waiting.client).has(name))
+  const busy = names.filter((name) => lines.has(waiting.client, name))
   if (busy.length === 0) return run()
   const locks = busy.map(() => new KeyedLock(waiting.client, 'shared'))
   // Joining all lines at once rules out a deadlock.

@@ -1,6 +1,7 @@
 /** Lets the calls of one client that update one key take turns. */
 
 import { KeyedLock, type Wait } from '../calls/keyed-lock.js'
+import { ClientMap } from '../client-map.js'
 import { createAbortError } from '../errors.js'
 
 /** The pending updates of one key. */
@@ -12,11 +13,10 @@ interface Updates {
   last?: { readonly revision: number; readonly call: number }
 }
 
-const allUpdates = new WeakMap<Wait['client'], Map<string, Updates>>()
+const allUpdates = new ClientMap<Updates>()
 
 /** The place of one call. Call {@link end} when done. */
 export class UpdateTurn {
-  readonly #byKey: Map<string, Updates>
   readonly #key: string
   readonly #wait: Wait
   readonly #lock: KeyedLock
@@ -27,11 +27,10 @@ export class UpdateTurn {
 
   /** @param key the key in the store, as text. */
   constructor(client: Wait['client'], key: string, signal: AbortSignal | undefined) {
-    this.#byKey = allUpdates.get(client) ?? allUpdates.set(client, new Map()).get(client)!
     this.#key = key
     this.#lock = new KeyedLock(client, 'advisory')
-    this.#updates = this.#byKey.get(key) ?? { count: 0, started: 0 }
-    this.#byKey.set(key, this.#updates)
+    this.#updates =
+      allUpdates.get(client, key) ?? allUpdates.set(client, key, { count: 0, started: 0 })
     this.#updates.count++
     this.#call = ++this.#updates.started
     this.#wait = {
@@ -71,6 +70,6 @@ export class UpdateTurn {
 
   end(): void {
     this.#lock.release()
-    if (--this.#updates.count === 0) this.#byKey.delete(this.#key)
+    if (--this.#updates.count === 0) allUpdates.delete(this.#wait.client, this.#key)
   }
 }

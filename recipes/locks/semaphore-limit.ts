@@ -6,9 +6,8 @@
  */
 
 import { compare, type Keyspace, type KeyValue, op, type Range } from '../../client/index.js'
-import { LeasePool } from '../../client/internal.js'
+import { ClientMap, LeasePool } from '../../client/internal.js'
 import { warnOfOptions } from '../core/checks/differing-options.js'
-import { ClientMap } from '../core/client-map.js'
 import { hasCode } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { getLeaseGroup } from '../core/session/lease-groups.js'

@@ -12,9 +12,8 @@
  */
 
 import { type Compare, ConclaveError, compare, op } from '../../client/index.js'
-import { applyJitter, sleep } from '../../client/internal.js'
+import { applyJitter, ClientMap, sleep } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
-import { ClientMap } from '../core/client-map.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
 import { explainNoRoom, markBacklog } from '../core/no-room.js'
 import { findTurn } from '../core/outage/write-line.js'

@@ -9,6 +9,7 @@
 import { compare, type OpResult, type RequestOptions } from '../../client/index.js'
 import {
   applyWithdrawal,
+  ClientMap,
   CompareTarget,
   commitWire,
   encodeRebase,
@@ -18,7 +19,6 @@ import {
   toText,
   toTxnResult,
 } from '../../client/internal.js'
-import { ClientMap } from '../core/client-map.js'
 import { hasCode } from '../core/errors.js'
 import { LOOK_INTERVAL_MS } from '../core/fairness/fair-access.js'
 import { EXACT } from '../core/fairness/line.js'

@@ -1,8 +1,7 @@
 /** Remembers which limits are used up, so that a flood of refused calls does not reach the cluster. */
 
 import type { Keyspace } from '../../client/index.js'
-import { getDelayClock, hashKey, nextTurn } from '../../client/internal.js'
-import { ClientMap } from '../core/client-map.js'
+import { ClientMap, getDelayClock, hashKey, nextTurn } from '../../client/internal.js'
 
 /** How long a change by another process may go unnoticed, in milliseconds. */
 const VALID_MS = 1_000

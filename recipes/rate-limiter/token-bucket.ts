@@ -18,9 +18,8 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { applyWithdrawal, getDelayClock } from '../../client/internal.js'
+import { applyWithdrawal, ClientMap, getDelayClock } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
-import { ClientMap } from '../core/client-map.js'
 import { FairAccess } from '../core/fairness/fair-access.js'
 import type { TurnRequest } from '../core/fairness/line.js'
 import { CallMerger } from '../core/merging/call-merger.js'

@@ -1,7 +1,7 @@
 /** Notices when one client uses a name with different options. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { ClientMap } from '../client-map.js'
+import { ClientMap } from '../../../client/internal.js'
 
 /** Upper bound on the names that a client remembers for each recipe. */
 const NAMES_MAX = 1_000

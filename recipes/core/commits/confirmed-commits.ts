@@ -12,7 +12,7 @@ import {
   type OpResult,
   op,
 } from '../../../client/index.js'
-import { ClientMap } from '../client-map.js'
+import { ClientMap } from '../../../client/internal.js'
 import { createOutcomeUnknownError, hasCode, isOutcomeUnknown } from '../errors.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { trackRequest } from '../retry/unanswered-requests.js'

@@ -15,8 +15,7 @@ import {
   type OpResult,
   op,
 } from '../../../client/index.js'
-import { runInCleanContext, sleep } from '../../../client/internal.js'
-import { ClientMap } from '../client-map.js'
+import { ClientMap, runInCleanContext, sleep } from '../../../client/internal.js'
 import { hasCode } from '../errors.js'
 import { getLeaseGroup, toFolder } from '../session/lease-groups.js'
 import type { WaitContext } from '../waiting/wait-context.js'

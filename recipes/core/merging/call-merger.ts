@@ -1,7 +1,7 @@
 /** Collects the concurrent calls of one client, so that one request can serve several of them. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { ClientMap } from '../client-map.js'
+import { ClientMap } from '../../../client/internal.js'
 
 /** How calls form batches that do not conflict with each other, and so need not wait. */
 export interface Overlap<Call> {

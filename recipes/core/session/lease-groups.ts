@@ -7,7 +7,7 @@
  */
 
 import type { Keyspace } from '../../../client/index.js'
-import { ClientMap } from '../client-map.js'
+import { ClientMap } from '../../../client/internal.js'
 
 /** The group of all names on a client without a user, which has no permission to lose. */
 export const DEFAULT_GROUP = ''

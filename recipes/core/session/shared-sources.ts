@@ -1,7 +1,7 @@
 /** The session sources that recipes share if they are created with a client. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { ClientMap } from '../client-map.js'
+import { ClientMap } from '../../../client/internal.js'
 import { DEFAULT_GROUP } from './lease-groups.js'
 import type { ReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'

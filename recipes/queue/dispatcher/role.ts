@@ -20,8 +20,7 @@ import {
   type Op,
   op,
 } from '../../../client/index.js'
-import { applyJitter, sleep } from '../../../client/internal.js'
-import { ClientMap } from '../../core/client-map.js'
+import { applyJitter, ClientMap, sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import { onAbort, waitForAbort } from '../../core/retry/abort.js'
 import { BackOff } from '../../core/retry/back-off.js'

@@ -7,8 +7,7 @@
  */
 
 import type { Keyspace, TxnResult } from '../../../client/index.js'
-import { applyJitter, type LeasePool, sleep } from '../../../client/internal.js'
-import { ClientMap } from '../../core/client-map.js'
+import { applyJitter, ClientMap, type LeasePool, sleep } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
 import { SortedList } from '../../core/sorted-list.js'

@@ -3,7 +3,7 @@
  * dispatcher must read all items with the same floor before it can sort them; see positions.ts.
  */
 
-import { ClientMap } from '../../core/client-map.js'
+import { ClientMap } from '../../../client/internal.js'
 import type { InsertTarget } from '../store/marker-lease.js'
 
 const ITEMS_MAX = 512
