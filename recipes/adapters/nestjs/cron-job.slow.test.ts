@@ -82,8 +82,8 @@ test.each([
   ['Europe/Berlin', 'Europe/Berlin'],
   ['XYZ13', expect.stringMatching(/no IANA name.*XYZ13|^UTC$/)],
 ])('with TZ=%s, the default zone is %s', (TZ, expected) => {
-  const program = `import('./dist/recipes/adapters/nestjs/cron-dialect.js')
-    .then((dialect) => dialect.translateNestZone())
+  const program = `import('./dist/recipes/adapters/nestjs/cron-zone.js')
+    .then((zone) => zone.translateNestZone())
     .then(console.log, (error) => console.log(error.message))`
   const env = { ...process.env, TZ }
   expect(`${execFileSync(process.execPath, ['-e', program], { env })}`.trim()).toEqual(expected)

@@ -7,7 +7,7 @@ import { toPlainJob } from '../../cron/store/check-job.js'
 import { DEFAULTS } from '../../cron/store/job.js'
 import { createJobRecord } from '../../cron/store/job-record.js'
 import { createTicks, type Ticks } from '../../cron/store/ticks.js'
-import { translateNestExpression, translateNestZone } from './cron-dialect.js'
+import { translateNestZone } from './cron-zone.js'
 
 /** A cron expression, or the time of a single run as a `Date` or as a `DateTime` of Luxon. */
 export type CronTime = string | Date | { toJSDate(): Date }
@@ -54,14 +54,13 @@ export function toSchedule(time: CronTime, given: CronOptions): [string, JobOpti
   const hasCatchUp = (job.catchUp ?? job.graceMs ?? job.windowMs) !== undefined
   const options: JobOptions = {
     ...(!waitForCompletion && { overlap: 'allow' }),
-    dialect: 'unix',
     timeZone: translateNestZone(timeZone, utcOffset),
     ...job,
+    dialect: job.dialect ?? 'npm-cron',
     // `@nestjs/schedule` does not make up for downtime. The minute covers a failover.
     ...(!hasCatchUp && { catchUp: 'all', windowMs: DEFAULTS.graceMs }),
   }
-  if (typeof time === 'string')
-    return [job.dialect === undefined ? translateNestExpression(time) : time, options]
+  if (typeof time === 'string') return [time, options]
   const date = (time as { toJSDate?(): Date } | undefined)?.toJSDate?.() ?? (time as Date)
   // Unlike a job with `runAtMs`, this one does not run if its time has passed at the start.
   if (Number.isFinite(date?.getTime?.())) return [`@at ${date.toISOString()}`, options]

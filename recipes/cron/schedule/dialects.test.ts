@@ -33,6 +33,11 @@ describe('dialect', () => {
     ['spring', '0 0 9 * * FRI/2', '06-04T09:00 06-06T09:00'],
     ['spring', '@daily', '06-02T00:00'],
     ['node-cron', '0 9 1-7 * 1', '06-07T09:00 07-05T09:00'],
+    ['npm-cron', '0 0 1 * 0-6', '07-01T00:00 08-01T00:00'],
+    ['npm-cron', '0 0 */2 * mon', '06-03T00:00 06-05T00:00 06-07T00:00'],
+    ['npm-cron', '@weekends', '06-05T00:00 06-06T00:00 06-12T00:00'],
+    ['npm-cron', 'CRON_TZ=Asia/Tokyo 0 9 1 * 0-6', '07-01T00:00'],
+    ['npm-cron', '@every 90m', '06-01T01:30'],
   ])("%s reads '%s'", (dialect, text, times) => {
     expect(upcoming(text, { dialect }, times.split(' ').length)).toBe(times)
     expect(parseSchedule(text, { dialect }).warnings).toEqual([])

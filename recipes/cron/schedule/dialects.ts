@@ -4,6 +4,7 @@
  */
 
 import { describeValue, invalidArgument } from '../../../client/internal.js'
+import { translateNpmCron } from './npm-cron.js'
 
 /**
  * The scheduler for which an expression was written.
@@ -13,8 +14,9 @@ import { describeValue, invalidArgument } from '../../../client/internal.js'
  * - `aws`: Amazon EventBridge. 6 fields, from minute to year. 1 is Sunday.
  * - `spring`: 6 fields. A day must match both day fields, and steps in a week start on Monday.
  * - `node-cron`: 5 or 6 fields. A day must match both day fields.
+ * - `npm-cron`: the package `cron` 4, and NestJS. A day field is restricted if it lacks a value.
  */
-export type CronDialect = 'unix' | 'quartz' | 'aws' | 'spring' | 'node-cron'
+export type CronDialect = 'unix' | 'quartz' | 'aws' | 'spring' | 'node-cron' | 'npm-cron'
 
 /** The numbers of fields that each dialect accepts. */
 const FIELD_COUNTS: Readonly<Record<CronDialect, readonly number[]>> = {
@@ -23,6 +25,7 @@ const FIELD_COUNTS: Readonly<Record<CronDialect, readonly number[]>> = {
   aws: [6],
   spring: [6],
   'node-cron': [5, 6],
+  'npm-cron': [5, 6, 7],
 }
 
 const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
@@ -40,11 +43,12 @@ export function checkDialect(dialect: CronDialect | undefined): void {
 /**
  * Returns the `unix` expression for the same times.
  *
- * @param text fields separated by single spaces.
+ * @param text a nickname, or fields separated by single spaces.
  * @throws {ConclaveError} `invalid-argument`: the dialect does not allow the expression.
  */
 export function translateExpression(text: string, dialect: CronDialect): string {
-  if (dialect === 'unix') return text
+  if (dialect === 'npm-cron') return translateNpmCron(text)
+  if (dialect === 'unix' || text.startsWith('@')) return text
   const refuse = (problem: string) =>
     invalidArgument(`The schedule '${text}' is invalid in the dialect '${dialect}': ${problem}.`)
   const fields = (dialect === 'aws' ? text.replace(/^cron\( ?(.*?) ?\)$/, '$1') : text).split(' ')

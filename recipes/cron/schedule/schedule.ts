@@ -170,13 +170,12 @@ export function toPlainSchedule(text: string, options: ScheduleOptions): PlainSc
       `The schedule '${spaced}' names another time zone than timeZone, ${describeValue(options.timeZone)}. Remove one of them.`,
     )
   const body = spaced.slice(prefix.length)
-  const isNickname = body.startsWith('@')
-  const isGuess = dialect === undefined && !isNickname
+  const isGuess = dialect === undefined && !body.startsWith('@')
   if (isGuess && isAwsExpression(body))
     throw invalidArgument(
       `The schedule '${body}' is invalid: of 6 fields, the first is the second, and '?' is allowed in day fields only. If it is from Amazon EventBridge, set dialect to 'aws'.`,
     )
-  const plain = dialect === undefined || isNickname ? body : translateExpression(body, dialect)
+  const plain = translateExpression(body, dialect ?? 'unix')
   const isLocal = !/^@(every|at|manually|never)\b/i.test(body)
   const warnings = [
     isGuess ? describeDialectRisk(body) : undefined,

@@ -1,25 +1,7 @@
-/** Translates the expressions and time zones of `@nestjs/schedule` to ours. */
+/** Translates the time zones of `@nestjs/schedule` to ours. */
 
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import { findTimeZone } from '../../cron/schedule/time-zone.js'
-
-const NICKNAMES: Readonly<Record<string, string>> = {
-  '@secondly': '* * * * * *',
-  '@weekdays': '0 0 * * mon-fri',
-  '@weekends': '0 0 * * sat,sun',
-}
-
-/** Lowest and highest value of each field, from the second to the day of the week. */
-const BOUNDS = [
-  [0, 59],
-  [0, 59],
-  [0, 23],
-  [1, 31],
-  [1, 12],
-  [0, 7],
-] as const
-const [HOUR, DAY_OF_MONTH, DAY_OF_WEEK] = [2, 3, 5]
-const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
 
 /** Zones without daylight saving time whose offset, in minutes, is not a whole hour. */
 const ZONES_BY_OFFSET: Readonly<Record<number, string>> = {
@@ -31,50 +13,6 @@ const ZONES_BY_OFFSET: Readonly<Record<number, string>> = {
   390: 'Asia/Yangon',
   525: 'Australia/Eucla',
   570: 'Australia/Darwin',
-}
-
-/**
- * Returns the `unix` expression for the same times. In `@nestjs/schedule`, a field is restricted
- * if it lacks a value, however it is written, and a step may exceed its field. Fields in a syntax
- * that only we accept stay as they are.
- */
-export function translateNestExpression(expression: string): string {
-  const fields = (NICKNAMES[expression.toLowerCase()] ?? expression).trim().split(/\s+/)
-  if (fields.length !== 5 && fields.length !== 6) return expression
-  const translated = fields.map((text, i) => {
-    const field = i + BOUNDS.length - fields.length
-    const values = listValues(text, field)
-    if (values === undefined) return text
-    const [min, max] = BOUNDS[field]!
-    const size = field === DAY_OF_WEEK ? WEEKDAYS.length : max - min + 1
-    if (values.length === size) return '*'
-    const steps = [...text.matchAll(/\/(\d+)/g)].map(([, step]) => Number(step))
-    if (steps.some((step) => step > size || field === DAY_OF_WEEK)) return values.join(',')
-    if (field === DAY_OF_MONTH) return text.replace(/^\*/, '1-31')
-    // For daylight saving time, hours that begin with `*` are an interval.
-    return field === HOUR ? text.replace(/^0-23\//, '*/') : text
-  })
-  return translated.join(' ')
-}
-
-/** Returns the distinct values of a field; undefined if it is not a list of ranges with steps. */
-function listValues(text: string, field: number): number[] | undefined {
-  const [min, max] = BOUNDS[field]!
-  const isWeek = field === DAY_OF_WEEK
-  const numeric = text.replace(/[a-z]+/gi, (name) =>
-    isWeek && WEEKDAYS.includes(name.toLowerCase())
-      ? `${WEEKDAYS.indexOf(name.toLowerCase())}`
-      : name,
-  )
-  const values = new Set<number>()
-  for (const part of numeric.replaceAll('*', `${min}-${max}`).split(',')) {
-    const [, first, last, step] = /^(\d+)(?:-(\d+))?(?:\/(0*[1-9]\d*))?$/.exec(part) ?? []
-    const [from, to] = [Number(first), Number(last ?? (step === undefined ? first : max))]
-    if (!(min <= from && from <= to && to <= max)) return undefined
-    for (let value = from; value <= to; value += Number(step ?? 1))
-      values.add(isWeek ? value % WEEKDAYS.length : value)
-  }
-  return [...values].sort((a, b) => a - b)
 }
 
 /**
