@@ -2,11 +2,13 @@
 
 import { ConclaveError } from '../client/errors.js'
 import { nodeClock } from '../client/host/clock-node.js'
-import { Coordinator, type CoordinatorOptions } from '../recipes/internal.js'
+import { Coordinator, type CoordinatorOptions, type Cron, type Name } from '../recipes/internal.js'
 import { JobClock, type TestClock } from './job-clock.js'
 import { MemberClock } from './member-clock.js'
 import { startTestCluster, type TestClusterOptions } from './start-test-cluster.js'
 import type { TestCluster } from './test-cluster.js'
+
+type ScheduleArguments<Data> = Parameters<typeof Coordinator.prototype.schedule<Data>>
 
 /**
  * Options for a coordinator in a test. Defaults: `service` is `test`, `instance` is `replica-1`,
@@ -61,9 +63,16 @@ export async function startTestCoordinator(
   let stopping: Promise<void> | undefined
 
   class Replica extends Coordinator {
-    override schedule(...args: Parameters<Coordinator['schedule']>) {
-      const declared = super.schedule(...args)
-      clock.addJob(this, args[0], declared)
+    override schedule<Data>(...args: ScheduleArguments<Data>) {
+      return this.#addJob(args[0], super.schedule(...args))
+    }
+
+    override reschedule<Data>(...args: ScheduleArguments<Data>) {
+      return this.#addJob(args[0], super.reschedule(...args))
+    }
+
+    #addJob(name: Name, declared: Promise<Cron>) {
+      clock.addJob(this, name, declared)
       // A caller that ignores a failure must still get an unhandled rejection.
       return declared.then()
     }

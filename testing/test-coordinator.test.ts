@@ -37,6 +37,14 @@ describe('the clock', () => {
     expect(error).toContain('no ink')
   })
 
+  test('runs a job that reschedule has declared and changed', async () => {
+    const { app, clock } = await start()
+    for (const hour of [3, 6]) {
+      await app.reschedule('report', `0 ${hour} * * *`, () => {})
+      expect((await clock.runNext('report')).scheduledMs % DAY_MS).toBe((hour * DAY_MS) / 24)
+    }
+  })
+
   test('says why a job cannot run', async () => {
     const { app, clock } = await start()
     let started = () => {}

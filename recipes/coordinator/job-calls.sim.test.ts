@@ -1,10 +1,10 @@
-/** A first run, `unschedule`, and the cancellation of a running tick. */
+/** A first run, `reschedule`, `unschedule`, and the cancellation of a running tick. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
 import { readFindingLines } from '../../test/support/simulated-cluster/findings.js'
-import { Inspector, type JobOptions, type RunContext } from '../index.js'
+import { type Coordinator, Inspector, type JobOptions, type RunContext } from '../index.js'
 
 let sim: CoordinatorSimulation
 let operator: Client
@@ -17,6 +17,7 @@ afterEach(() => sim.stop())
 
 const never = () => new Promise<never>(() => {})
 const doctor = () => sim.settle(readFindingLines(operator))
+const listJobs = async () => (await sim.settle(new Inspector(operator).jobs())).items
 const YEARLY = '0 0 1 1 *'
 const FIRST = { firstRun: 'now' } as const
 
@@ -82,8 +83,160 @@ describe('firstRun', () => {
   })
 })
 
+describe('reschedule', () => {
+  const [A, B, C] = ['0 1 1 1 *', '0 2 1 1 *', '0 3 1 1 *']
+  const JOB_KEYS = { from: 'conclave', to: 'conclavf' }
+  const move = (app: Coordinator, when: string) => sim.settle(app.reschedule('job', when, never))
+  const readSchedule = async () => (await listJobs())[0]!.job.schedule
+  const readKeys = async () => (await sim.settle(operator.kv.getAll(JOB_KEYS))).kvs
+  const countWrites = async () =>
+    (await readKeys()).find(({ keyString }) => keyString.endsWith('/jobs/job'))!.version
+
+  async function startThree() {
+    const instances = ['a', 'b', 'c'].map((name) => sim.createInstance(name))
+    for (const { app } of instances) await move(app, A)
+    return [instances[0]!, instances[1]!, instances[2]!] as const
+  }
+
+  test('replaces the schedule, options and handler, and keeps the pause and the history', async () => {
+    const { app } = sim.createInstance('a')
+    const calls: unknown[] = []
+    const cron = await sim.settle(app.schedule('job', A, () => calls.push('old'), FIRST))
+    await sim.run(1_000)
+    const handler = ({ data }: RunContext) => calls.push(data)
+    await sim.settle(app.reschedule('job', B, handler, FIRST))
+    await sim.run(1_000)
+    await sim.settle(cron.pause({ job: 'job' }))
+    await sim.settle(app.reschedule('job', '* * * * * *', handler, { ...FIRST, data: 'new' }))
+    await sim.run(5_000)
+    expect([calls, (await sim.settle(cron.history('job'))).length]).toEqual([['old'], 1])
+    await sim.settle(cron.resume({ job: 'job' }))
+    await sim.run(2_000)
+    expect(calls).toEqual(['old', 'new', 'new'])
+  })
+
+  test('writes nothing for the same declaration, and interrupts no run', async () => {
+    const { app } = sim.createInstance('a')
+    const runs: RunContext[] = []
+    const options = { ...FIRST, overlap: 'allow' } as const
+    await sim.settle(app.reschedule('job', A, (run) => runs.push(run) && never(), options))
+    await sim.run(5_000)
+    const before = await readKeys()
+    const cron = await sim.settle(app.reschedule('job', A, (run) => runs.push(run), options))
+    await sim.run(1_000)
+    expect(await readKeys()).toEqual(before)
+    await sim.settle(cron.trigger('job'))
+    await sim.run(1_000)
+    await move(app, B)
+    expect(await sim.settle(cron.history('job'))).toMatchObject([{ outcome: 'success' }])
+    expect(runs[0]!.signal.aborted).toBe(false)
+  })
+
+  test('leaves the job as it is if the expression is refused', async () => {
+    const { app } = sim.createInstance('a')
+    let count = 0
+    await sim.settle(app.schedule('job', '* * * * * *', () => count++))
+    const error = await sim.failure(app.reschedule('job', '61 * * * *', never))
+    await sim.run(3_000)
+    expect([error.code, count]).toEqual(['invalid-argument', 3])
+  })
+
+  test('applies concurrent calls in their order, also back to an earlier schedule', async () => {
+    const [a, b] = await startThree()
+    for (const { app } of [a, b]) await move(app, B)
+    const settled: number[] = []
+    const calls = [C, B, C, A, A].map((when, i) =>
+      a.app.reschedule('job', when, never).then(() => settled.push(i)),
+    )
+    await sim.settle(Promise.all(calls))
+    expect([settled, await readSchedule()]).toEqual([[0, 1, 2, 3, 4], A])
+  })
+
+  test('runs no tick twice, and stores each edit once, while instances reload in turn', async () => {
+    const apps = ['a', 'b', 'c'].map((name) => sim.createInstance(name).app)
+    const ticks: number[] = []
+    for (const when of ['* * * * * *', '*/2 * * * * *', '* * * * * *', '*/2 * * * * *'])
+      for (const app of apps.reverse()) {
+        await sim.settle(app.reschedule('job', when, (run) => ticks.push(run.scheduledMs)))
+        await sim.run(1_300)
+        expect(await readSchedule()).toBe(when)
+      }
+    expect([ticks, await countWrites()]).toEqual([[...new Set(ticks)], 4])
+    expect(ticks.length).toBeGreaterThan(9)
+  })
+
+  test('is not undone by an instance that is one edit behind', async () => {
+    const [a, b] = await startThree()
+    for (const when of [B, C]) await move(a.app, when)
+    await move(b.app, B)
+    await sim.run(5_000)
+    expect([await readSchedule(), await countWrites()]).toEqual([C, 3])
+  })
+
+  test('is not undone by an earlier call that has waited for the cluster', async () => {
+    const [a, b] = await startThree()
+    sim.cut(b.worker)
+    await move(b.app, B)
+    await move(a.app, C)
+    await sim.run(20_000)
+    sim.heal()
+    await sim.run(20_000)
+    expect([await readSchedule(), await countWrites()]).toEqual([C, 2])
+  })
+
+  test('outlives its instance, until a later call asks for the earlier schedule', async () => {
+    const [a, b] = await startThree()
+    await sim.run(1_000)
+    await move(a.app, B)
+    sim.kill(a.worker)
+    await sim.run(20_000)
+    expect([await readSchedule(), await countWrites()]).toEqual([B, 2])
+    await move(b.app, A)
+    await sim.run(1_000)
+    expect(await readSchedule()).toBe(A)
+  })
+
+  test('types the data of a job', async () => {
+    const { app } = sim.createInstance('a')
+    type Mail = { to: string }
+    const sent: string[] = []
+    const send = ({ data }: RunContext<Mail>) => sent.push(data.to)
+    // @ts-expect-error The data does not fit the handler.
+    await sim.settle(app.schedule('job', A, send, { data: { to: 1 } }))
+    // @ts-expect-error Without a type, the data is unknown: a trigger can pass any.
+    await sim.settle(app.reschedule('job', A, ({ data }) => data.to, { data: { to: 'ann' } }))
+    const options = { ...FIRST, data: { to: 'ann' } }
+    const cron = await sim.settle(
+      app.reschedule<Mail>('job', A, ({ data }) => sent.push(data.to), options),
+    )
+    cron.handle<Mail>('mail', ({ data }) => sent.push(data.to))
+    // @ts-expect-error The data does not fit the type.
+    await sim.settle(cron.put<Mail>({ name: 'mail', data: {} }))
+    await sim.run(1_000)
+    expect(sent).toEqual(['ann'])
+  })
+})
+
 describe('unschedule', () => {
-  const listJobs = async () => (await sim.settle(new Inspector(operator).jobs())).items
+  test('keeps a paused job, which stays paused until an operator resumes or removes it', async () => {
+    const { app } = sim.createInstance('a')
+    let count = 0
+    const schedule = () => sim.settle(app.schedule('job', '* * * * * *', () => count++))
+    const cron = await schedule()
+    await sim.settle(cron.pause({ job: 'job', note: 'audit' }))
+    await sim.settle(app.unschedule('job'))
+    await sim.run(20_000)
+    expect(await listJobs()).toMatchObject([{ paused: { note: 'audit' } }])
+    expect(sim.logged).toEqual([expect.stringContaining("remove it with 'conclave cron rm'")])
+    expect((await sim.settle(app.health())).ok).toBe(true)
+    await schedule()
+    await sim.run(3_000)
+    expect(count).toBe(0)
+    await sim.settle(cron.resume({ job: 'job' }))
+    await sim.run(3_000)
+    await sim.settle(app.unschedule('job'))
+    expect([count, await listJobs()]).toEqual([3, []])
+  })
 
   test('leaves the job to other instances, and the last ones remove it', async () => {
     const nodes: string[] = []

@@ -100,11 +100,11 @@ export interface LeadOptions
   extends ScopeOptions,
     Pick<LeaderSelectorOptions, 'stopTimeoutMs' | 'backoffMinMs' | 'backoffMaxMs'> {}
 
-/** Options for `Coordinator.schedule`. */
-export interface JobOptions
+/** Options for `Coordinator.schedule` and `Coordinator.reschedule`. */
+export interface JobOptions<Data = unknown>
   extends ScopeOptions,
     Omit<
-      CronJob,
+      CronJob<Data>,
       'name' | 'schedule' | 'runAtMs' | 'runInMs' | 'removeWhenDone' | 'after' | 'handler' | 'tags'
     > {
   /**

@@ -110,6 +110,7 @@ function callsOn(
     'Coordinator.lockHolder': (o) => app.lockHolder('l', o),
     'Coordinator.lead': (o) => app.lead('l', nothing, o),
     'Coordinator.resolve': (o) => app.resolve('a', o),
+    'Coordinator.reschedule': (o) => app.reschedule('j', '@daily', nothing, o),
     'Coordinator.unschedule': (o) => app.unschedule('a', o),
     'Coordinator.schedule': (o) => app.schedule('j', '@daily', nothing, o),
     'Coordinator.queue': (o) => app.queue('q', o),

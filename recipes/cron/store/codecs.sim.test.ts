@@ -86,6 +86,9 @@ test('a declaration has the digest that 0.6 has stored for it', () => {
   const retry = { backoffMinMs: 10, attemptsMax: 3 }
   const options = { overlap: 'buffer-one', ...retry, handlerTimeoutMs: 5 } as const
   const job = { name: 'j', schedule: '@daily', catchUp: 'one', data: { a: 1 } } as const
-  void declarations.add({ ...job, ...options })
+  void declarations.add(
+    { ...job, ...options },
+    { wantsFirstRun: false, isReschedule: false, atMs: 0 },
+  )
   expect(declarations.digestOf('j')).toBe('oDndFeAsSouW')
 })

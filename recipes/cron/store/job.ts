@@ -43,14 +43,14 @@ export interface JobAfter {
  * A job. It runs at the ticks of its `schedule`, once at `runAtMs`, after another job, or when
  * triggered.
  */
-export interface CronJob {
+export interface CronJob<Data = unknown> {
   /** Name of the job, of at most 4,096 bytes. */
   readonly name: string
   /** Cron expression, or a nickname such as `@daily`; see `parseSchedule`. */
   readonly schedule?: string
   /**
-   * The scheduler for which the expression was written: `unix`, `quartz`, `aws`, `spring` or
-   * `node-cron`. Default: `unix`.
+   * The scheduler for which the expression was written: `unix`, `quartz`, `aws`, `spring`,
+   * `node-cron` or `npm-cron`. Default: `unix`.
    *
    * Without it, signs of another dialect cause a warning. The job is stored with the `unix`
    * expression for the same times.
@@ -94,7 +94,7 @@ export interface CronJob {
   /** Name of the handler. Default: the job's name. */
   readonly handler?: string
   /** A JSON value that the handler receives as `data`. */
-  readonly data?: unknown
+  readonly data?: Data
   /**
    * Number of nodes on which each tick runs, or `all` for every node that can run the job. Default:
    * 1.
@@ -219,9 +219,13 @@ export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
   readonly times?: ScheduleChange
   /**
    * Set if a coordinator declares the job: a digest of its options, and those of the declarations
-   * that it has replaced, newest first.
+   * that it has replaced, newest first. `atMs` is the time of the call, if that was `reschedule`.
    */
-  readonly declaration?: { readonly digest: string; readonly replaced: readonly string[] }
+  readonly declaration?: {
+    readonly digest: string
+    readonly replaced: readonly string[]
+    readonly atMs?: number
+  }
   /** The options as they were put, if the record has other names; see job-names.ts. */
   readonly spelling?: Pick<CronJob, 'name' | 'after'>
 }

@@ -61,9 +61,13 @@ export function listNodeRanges(keys: CronKeys): Range[] {
   return [{ prefix: keys.member('') }, keys.standbys]
 }
 
-/** Reads the records of all nodes, in one request. */
-export async function readNodes(client: Keyspace, keys: CronKeys): Promise<LiveIndex> {
-  return (await readRanges(client, keys, listNodeRanges(keys), {})).index
+/** Reads the records of all nodes, and with them the given keys, in one request. */
+export async function readNodes(
+  client: Keyspace,
+  keys: CronKeys,
+  ...more: string[]
+): Promise<LiveIndex> {
+  return (await readRanges(client, keys, [...listNodeRanges(keys), ...more], {})).index
 }
 
 /**

@@ -10,6 +10,9 @@
  * rollback takes effect when the last new node has left. Due ticks of the stored schedule are
  * claimed first, because a new schedule has no ticks before its put.
  *
+ * `reschedule` adds two rules. It may return to a replaced declaration, if it leaves the stored one.
+ * And no earlier call replaces what it has stored, even when its node is gone.
+ *
  * A tick that is due at the start uses the new options: the node claims none until they are stored. If
  * the schedule changes too, and the old version no longer runs, they are stored before the schedule.
  */
@@ -33,7 +36,17 @@ interface Replacement {
   readonly digest: string
 }
 
+/** The call that declares a job. */
+interface Call {
+  readonly wantsFirstRun: boolean
+  readonly isReschedule: boolean
+  /** In milliseconds since 1970. */
+  readonly atMs: number
+}
+
 interface Declaration extends Replacement {
+  /** The latest call for this declaration. */
+  call: Call
   /** True until the job has been stored, or has yielded to another declaration. */
   isNew: boolean
   isWriting: boolean
@@ -41,11 +54,12 @@ interface Declaration extends Replacement {
   isRefused: boolean
   /** Set if the program has withdrawn the job before, so that an earlier schedule is no rollback. */
   readonly isAgain: boolean
-  readonly wantsFirstRun: boolean
+  /** Digests of the declarations that `reschedule` has left since this node's last settled call. */
+  readonly left: ReadonlySet<string>
   /** Monotonic time up to which the replacement waits for due ticks. */
   waitsUntilMs: number | undefined
-  readonly resolve: () => void
-  readonly reject: (error: unknown) => void
+  /** Shared by concurrent calls, which therefore settle in their order. */
+  readonly stored: PromiseWithResolvers<void>
 }
 
 /** A job that this node no longer declares, until it is removed or left to other nodes. */
@@ -95,7 +109,7 @@ export class Declarations {
   }
 
   wantsFirstRun(name: string): boolean {
-    return this.#declarations.get(name)?.wantsFirstRun === true
+    return this.#declarations.get(name)?.call.wantsFirstRun === true
   }
 
   /** Undefined if the job is not declared. */
@@ -114,28 +128,33 @@ export class Declarations {
    *
    * @param job a result of `toPlainJob`.
    */
-  add(job: CronJob, wantsFirstRun = false): Promise<void> {
+  add(job: CronJob, call: Call): Promise<void> {
     const text = serializeDeclaration(job)
     const digest = createHash('sha256').update(text).digest('base64url').slice(0, DIGEST_LENGTH)
     const earlier = this.#declarations.get(job.name)
-    const stored = new Promise<void>((resolve, reject) => {
-      const state = { isNew: true, isWriting: false, isRefused: false, waitsUntilMs: undefined }
-      const terms = { wantsFirstRun, isAgain: this.#withdrawnNames.delete(job.name) }
-      this.#declarations.set(job.name, { job, digest, resolve, reject, ...terms, ...state })
-    })
+    if (call.isReschedule && earlier?.digest === digest && !earlier.isRefused) {
+      earlier.call = call
+      return earlier.stored.promise
+    }
+    const unsettled = earlier?.isNew ? earlier : undefined
+    const stored = unsettled?.isRefused === false ? unsettled.stored : Promise.withResolvers<void>()
+    const left = new Set(unsettled?.left)
+    if (call.isReschedule && earlier !== undefined) left.add(earlier.digest)
+    const state = { isNew: true, isWriting: false, isRefused: false, waitsUntilMs: undefined }
+    const isAgain = this.#withdrawnNames.delete(job.name)
+    this.#declarations.set(job.name, { job, digest, call, left, isAgain, stored, ...state })
     this.#withdrawals.get(job.name)?.resolve()
     this.#withdrawals.delete(job.name)
-    if (earlier !== undefined) stored.then(earlier.resolve, earlier.reject)
-    return stored
+    return stored.promise
   }
 
-  /** Withdraws a declaration. Resolves when the job is removed, or left to the nodes that handle it. */
+  /** Withdraws a declaration. Resolves when the job is removed, unless it is paused or has a node. */
   withdraw(name: string): Promise<void> {
     const declaration = this.#declarations.get(name)!
     this.#declarations.delete(name)
     this.#ownJobs.forget(name)
     if (this.#withdrawnNames.size < WITHDRAWN_MAX) this.#withdrawnNames.add(name)
-    declaration.resolve()
+    declaration.stored.resolve()
     return new Promise((resolve, reject) =>
       this.#withdrawals.set(name, { declaration, resolve, reject }),
     )
@@ -143,8 +162,8 @@ export class Declarations {
 
   /** Rejects the calls to {@link add} and {@link withdraw} that have not resolved. */
   rejectAll(error: unknown): void {
-    for (const { reject } of [...this.#declarations.values(), ...this.#withdrawals.values()])
-      reject(error)
+    for (const { stored } of this.#declarations.values()) stored.reject(error)
+    for (const { reject } of this.#withdrawals.values()) reject(error)
   }
 
   /** Whether this node is about to store other options, so that it should claim nothing yet. */
@@ -188,9 +207,16 @@ export class Declarations {
     if (declaration.isWriting || index.members.get(node)?.value.handlers.includes(name)) return
     declaration.isWriting = true
     try {
-      const removal = client.txn().then(...createRemoveOps(keys, name))
-      if (!isHandled(index, name) && !isHandled(await readNodes(client, keys), name))
-        await removal.commit()
+      const read = isHandled(index, name) ? index : await readNodes(client, keys, keys.pause(name))
+      const [pause] = read.pausesFor(name)
+      if (!isHandled(read, name) && !pause?.value.paused) {
+        const { succeeded } = await client
+          .txn()
+          .if(compare(keys.pause(name)).modRevision('=', pause?.modRevision ?? 0))
+          .then(...createRemoveOps(keys, name))
+          .commit()
+        if (!succeeded) return touch(name, RECHECK_MS)
+      }
       withdrawal.resolve()
     } catch (error) {
       if (isTransient(error) || isOutcomeUnknown(error)) return touch(name, RECHECK_MS)
@@ -207,7 +233,7 @@ export class Declarations {
     own.waitsUntilMs = undefined
     if (stored !== undefined && !this.#ownJobs.has(name))
       this.#ownJobs.add(name, stored.modRevision)
-    own.resolve()
+    own.stored.resolve()
   }
 
   /** @returns the delay before the next check, in milliseconds. */
@@ -221,7 +247,11 @@ export class Declarations {
     const before = stored?.value.declaration
     const digests = before === undefined ? [] : [before.digest, ...before.replaced]
     const replaced = digests.filter((one) => !one.endsWith(INTERIM))
-    const declaration = { digest, replaced: [...new Set(replaced)].slice(0, REPLACED_MAX) }
+    const declaration = {
+      digest,
+      replaced: [...new Set(replaced)].slice(0, REPLACED_MAX),
+      ...(own.call.isReschedule && { atMs: own.call.atMs }),
+    }
     const key = keys.job(job.name)
     own.isWriting = true
     try {
@@ -237,7 +267,8 @@ export class Declarations {
     } catch (error) {
       if (isTransient(error)) return RECHECK_MS
       own.isRefused = true
-      own.reject(error)
+      // A later call that shares the promise may still succeed.
+      if (this.#declarations.get(job.name) === own) own.stored.reject(error)
       reports.reportRetry(error, FAILED_RETRY_MS)
       return FAILED_RETRY_MS
     } finally {
@@ -248,7 +279,7 @@ export class Declarations {
 
 function mayReplace(
   index: LiveIndex,
-  { job, digest, isNew, isAgain }: Declaration,
+  { job, digest, call, left, isNew, isAgain }: Declaration,
   stored: IndexedJob | undefined,
   wallMs: number,
 ): boolean {
@@ -256,7 +287,11 @@ function mayReplace(
   if (current?.digest === digest) return false
   // A job that runs once would run again.
   if (!isNew && job.runAtMs !== undefined && job.runAtMs <= wallMs) return false
-  if (current === undefined || (isNew && (isAgain || !current.replaced.includes(digest))))
+  if (current === undefined) return true
+  // A time in the future comes from a wrong clock.
+  const { atMs = 0 } = current
+  if (call.atMs < atMs && atMs <= wallMs) return false
+  if (isNew && (isAgain || left.has(current.digest) || !current.replaced.includes(digest)))
     return true
   return !isDeclared(index, current.digest)
 }

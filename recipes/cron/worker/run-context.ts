@@ -3,7 +3,7 @@
 import type { Compare } from '../../../client/index.js'
 
 /** An active run, as its handler sees it. */
-export interface RunContext {
+export interface RunContext<Data = unknown> {
   readonly job: string
   /** Name of the run's lane if each tick runs on several nodes; otherwise empty. */
   readonly lane: string
@@ -18,8 +18,8 @@ export interface RunContext {
    * reject requests from an older run.
    */
   readonly fencingToken: number
-  /** Data passed to `trigger` or, if there is none, the job's data. */
-  readonly data: unknown
+  /** Data passed to `trigger` or, if there is none, the job's data. Its type is not checked. */
+  readonly data: Data
   /**
    * Aborts when the run must end: because it is lost, exceeds its time limit, is cancelled or replaced, or
    * because its node is stopped.
@@ -48,4 +48,4 @@ export interface RunContext {
 }
 
 /** Runs a job. If it throws, the run has failed. An `UnrecoverableError` prevents retries. */
-export type JobHandler = (context: RunContext) => unknown
+export type JobHandler<Data = unknown> = (context: RunContext<Data>) => unknown
