@@ -252,7 +252,7 @@ export class Client implements Keyspace, AsyncDisposable {
   async rpc<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: Init<Request>,
-    options: RequestOptions & { readonly intent?: Intent } = {},
+    options: RequestOptions & { readonly intent?: Intent | undefined } = {},
   ): Promise<Response> {
     checkOptions(options, SERVICE_NAMES.rpc, 'rpc()')
     const { intent = 'write' } = options

@@ -50,12 +50,12 @@ export interface Holder {
 export interface ConclaveErrorOptions {
   readonly cause?: unknown
   /** Status and text from the server or the transport. */
-  readonly etcd?: { readonly status: Status; readonly text: string }
+  readonly etcd?: { readonly status: Status; readonly text: string } | undefined
   /** Whether the write may have been applied. Default false. */
-  readonly outcomeUnknown?: boolean
+  readonly outcomeUnknown?: boolean | undefined
   /** With code `compacted`: the oldest revision that can be read. */
-  readonly compactRevision?: number
-  readonly timeoutReason?: TimeoutReason
+  readonly compactRevision?: number | undefined
+  readonly timeoutReason?: TimeoutReason | undefined
   readonly heldBy?: Holder | undefined
 }
 

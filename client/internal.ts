@@ -51,6 +51,7 @@ export { hashKey, LeasePool } from './lease/lease-pool.js'
 export { TtlLeases } from './lease/ttl-leases.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'
+export { type Optional, omitUndefined } from './options/optional.js'
 export { Fifo } from './pipeline/fifo.js'
 export {
   type Activity,

@@ -31,14 +31,14 @@ export type { OpenTelemetryApi }
 /** Options for {@link instrument}. */
 export interface InstrumentOptions {
   /** Creates spans for calls, locks, terms of leaders, jobs and items of queues. Default: no spans. */
-  readonly tracerProvider?: TracerProvider
+  readonly tracerProvider?: TracerProvider | undefined
   /** Records metrics. Default: none. */
-  readonly meterProvider?: MeterProvider
+  readonly meterProvider?: MeterProvider | undefined
   /**
    * The module `@opentelemetry/api`. With it and a `tracerProvider`, each item of a queue carries up
    * to 1 KiB of context from the global propagator to its handler. Default: handlers start a trace.
    */
-  readonly api?: OpenTelemetryApi
+  readonly api?: OpenTelemetryApi | undefined
   /**
    * How the spans of queues are named. Default: `conclave`.
    *
@@ -47,7 +47,7 @@ export interface InstrumentOptions {
    *   Queues beyond the first 200 share the names `send` and `process`. Without `api`, the span of a
    *   producer has the kind `CLIENT`.
    */
-  readonly queueSpans?: 'conclave' | 'messaging'
+  readonly queueSpans?: 'conclave' | 'messaging' | undefined
 }
 
 const INSTRUMENTATION_NAME = 'conclave'

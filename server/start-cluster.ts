@@ -24,17 +24,17 @@ export interface ClusterOptions
    * Number of members, 1 to 9. An even number tolerates no more failures than the odd one below it.
    * Default 3.
    */
-  readonly size?: number
+  readonly size?: number | undefined
   /**
    * Whether members listen on loopback ports. If false, they are reachable only inside the process,
    * through {@link Cluster.transport}. Default true.
    */
-  readonly sockets?: boolean
+  readonly sockets?: boolean | undefined
   /**
    * First of the consecutive loopback ports, two per member. Default: any free ports. To restart a
    * cluster with its data, use the same port again.
    */
-  readonly port?: number
+  readonly port?: number | undefined
 }
 
 const OPTION_TYPES: OptionTypes<ClusterOptions> = {

@@ -34,17 +34,17 @@ const LOCK_WARNING_INTERVAL_MS = 60_000
 /** Options for {@link startServer}: the member's options, and how it runs in this process. */
 export interface ServerOptions extends MemberOptions {
   /** `disk` (default) keeps the data in `dataDir`; `memory` loses it when the process ends. */
-  readonly storage?: 'disk' | 'memory'
+  readonly storage?: 'disk' | 'memory' | undefined
   /** Logger: a pino logger, `console`, or any `Log`. Default: no logging. */
-  readonly log?: Logger
+  readonly log?: Logger | undefined
   /** Connects members in this process without sockets. */
-  readonly network?: InProcessNetwork
+  readonly network?: InProcessNetwork | undefined
   /**
    * Maximum time in milliseconds to wait for a data directory that another server is using. A
    * warning in the log names the other process. Default 0: fail immediately. `Infinity` waits until
    * the directory is free, as `conclave server` does.
    */
-  readonly lockWaitMs?: number
+  readonly lockWaitMs?: number | undefined
 }
 
 /** The type of each option. */

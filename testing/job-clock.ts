@@ -1,5 +1,6 @@
-/** The clock of coordinators in a test, which the test moves to make jobs and items due. */
+/** The clock of coordinators in a test, which makes jobs and items due, and leases expire. */
 
+import type { Client } from '../client/client.js'
 import { describeValue } from '../client/describe-value.js'
 import { ConclaveError, invalidArgument } from '../client/errors.js'
 import { type Clock, nextTurn } from '../client/host/clock.js'
@@ -12,6 +13,7 @@ import {
   DEFAULTS,
   decodeName,
   encodeName,
+  hasCode,
   type Name,
   type RunRecord,
 } from '../recipes/internal.js'
@@ -41,6 +43,14 @@ export interface TestClock {
    * @throws {ConclaveError} `invalid-argument`.
    */
   advance(ms: number): Promise<void>
+  /**
+   * Lets the leases of a replica expire now, as if its renewals had been lost for a whole TTL. Its
+   * signals abort, and then the cluster frees its locks, leaderships, work and registration. The
+   * signals of a paused replica abort when it resumes. It does not wait for the next holders.
+   *
+   * @throws {ConclaveError} `invalid-argument`: not a replica of this test; `unavailable`.
+   */
+  expireLease(replica: Coordinator): Promise<void>
 }
 
 interface DeclaredJob {
@@ -62,6 +72,8 @@ export class JobClock implements TestClock {
   readonly skipped = new SkippedTime()
   readonly #clock: Clock
   readonly #jobs: DeclaredJob[] = []
+  /** Connects as a replica does, but from a process that is not paused or isolated with it. */
+  readonly #connectors = new Map<Coordinator, () => Client>()
   /** Wall clock minus monotonic clock, at the start. A later fake `Date` does not affect it. */
   readonly #offsetMs: number
 
@@ -72,6 +84,11 @@ export class JobClock implements TestClock {
 
   now(): number {
     return Math.floor(this.#clock.now() + this.#offsetMs) + this.skipped.totalMs
+  }
+
+  /** Call this when a replica has been created. */
+  addReplica(app: Coordinator, connect: () => Client): void {
+    this.#connectors.set(app, connect)
   }
 
   /** Call this when a replica declares a job. */
@@ -90,6 +107,24 @@ export class JobClock implements TestClock {
     // A delay starts when its dispatcher hears of it, which must be before the step.
     await this.#settle()
     await this.#skip(ms)
+    await this.#settle()
+  }
+
+  async expireLease(app: Coordinator): Promise<void> {
+    const connect = this.#connectors.get(app)
+    if (connect === undefined)
+      throw invalidArgument(`Pass app or a result of addReplica(), not ${describeValue(app)}.`)
+    // The other replicas must be in line before this one can ask again.
+    await this.#settle()
+    const { renewals } = app.client.lease
+    const ids = renewals.listLeases()
+    app.client.clock.soon(() => renewals.expire(ids))
+    await nextTurn(this.#clock)
+    await using client = connect()
+    for (const id of ids)
+      await client.lease.revoke(id).catch((error) => {
+        if (!hasCode(error, 'lease-not-found')) throw error
+      })
     await this.#settle()
   }
 

@@ -31,13 +31,13 @@ export interface TestClusterOptions
     | `backup${string}`
   > {
   /** Number of members, 1 to 9. Default 3. */
-  readonly size?: number
+  readonly size?: number | undefined
   /** Interval between heartbeats in milliseconds. Default 20, so that elections are short. */
-  readonly heartbeatIntervalMs?: number
+  readonly heartbeatIntervalMs?: number | undefined
   /** Time without a heartbeat before an election, in milliseconds. Default 10 heartbeats. */
-  readonly electionTimeoutMs?: number
+  readonly electionTimeoutMs?: number | undefined
   /** Logger for the members. Default: no logging. */
-  readonly log?: Logger
+  readonly log?: Logger | undefined
 }
 
 const OPTION_TYPES: OptionTypes<TestClusterOptions> = {

@@ -1,7 +1,9 @@
 /** Starts coordinators on a cluster inside a test. */
 
+import { connect } from '../client/client.js'
 import { ConclaveError } from '../client/errors.js'
 import { nodeClock } from '../client/host/clock-node.js'
+import { type Optional, omitUndefined } from '../client/options/optional.js'
 import { Coordinator, type CoordinatorOptions, type Cron, type Name } from '../recipes/internal.js'
 import { JobClock, type TestClock } from './job-clock.js'
 import { MemberClock } from './member-clock.js'
@@ -14,12 +16,12 @@ type ScheduleArguments<Data> = Parameters<typeof Coordinator.prototype.schedule<
  * Options for a coordinator in a test. Defaults: `service` is `test`, `instance` is `replica-1`,
  * `replica-2` and so on, and `closeTimeoutMs` is 2000.
  */
-export type ReplicaOptions = Partial<Omit<CoordinatorOptions, 'client' | 'endpoints'>>
+export type ReplicaOptions = Optional<Omit<CoordinatorOptions, 'client' | 'endpoints'>>
 
 /** Options for {@link startTestCoordinator}. Those of the coordinator apply to all replicas. */
 export interface TestCoordinatorOptions extends ReplicaOptions {
   /** Options for the cluster. Default: one member. */
-  readonly cluster?: TestClusterOptions
+  readonly cluster?: TestClusterOptions | undefined
 }
 
 /** A coordinator with its cluster. The properties can be destructured. */
@@ -57,7 +59,7 @@ export async function startTestCoordinator(
   options: TestCoordinatorOptions = {},
 ): Promise<TestCoordinator> {
   const { cluster: clusterOptions, ...common } = options
-  const cluster = await startTestCluster({ size: 1, ...clusterOptions })
+  const cluster = await startTestCluster({ ...clusterOptions, size: clusterOptions?.size ?? 1 })
   const clock = new JobClock(nodeClock)
   const replicas: { app: Coordinator; timers: MemberClock }[] = []
   let stopping: Promise<void> | undefined
@@ -81,7 +83,7 @@ export async function startTestCoordinator(
   const addReplica = (own: ReplicaOptions = {}): Coordinator => {
     if (stopping !== undefined)
       throw new ConclaveError('closed', 'The test cluster has been stopped. Start a new one.')
-    const given = { ...common, ...own }
+    const given = { ...omitUndefined(common), ...omitUndefined(own) }
     const isFirst = replicas.length === 0
     const instance = (isFirst ? given : own).instance ?? `replica-${replicas.length + 1}`
     const { transport, clock: processClock } = cluster.process(instance)
@@ -89,10 +91,12 @@ export async function startTestCoordinator(
     timers.wall = () => clock.now()
     timers.delays = clock.skipped.createClock(timers)
     const { endpoints } = cluster
+    const clientOptions = { env: {}, ...omitUndefined(given.clientOptions ?? {}), endpoints }
     const app = new Replica({
       ...{ service: 'test', closeTimeoutMs: CLOSE_TIMEOUT_MS, ...given, instance },
-      clientOptions: { env: {}, ...given.clientOptions, endpoints, transport, clock: timers },
+      clientOptions: { ...clientOptions, transport, clock: timers },
     })
+    clock.addReplica(app, () => connect({ ...clientOptions, transport: cluster.transport }))
     replicas.push({ app, timers })
     return app
   }

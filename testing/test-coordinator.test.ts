@@ -1,5 +1,6 @@
 /** Tests coordinators on a test cluster, their clock, and fake timers. */
 
+import { once } from 'node:events'
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../client/host/log.js'
 import { cleanups } from '../test/support/cleanups.js'
@@ -63,6 +64,58 @@ describe('the clock', () => {
     await cron.pause({ job: 'report' })
     await expect(clock.runNext('report')).rejects.toThrow('is paused')
   })
+})
+
+describe.each(['running', 'isolated', 'paused'])('the lease of a replica that is %s', (state) => {
+  test('expires on request, and what it held moves on', async () => {
+    const { app, cluster, clock, addReplica } = await start()
+    const events: string[] = []
+    const [led, moved, ran, reran] = Array.from({ length: 4 }, () => Promise.withResolvers<void>())
+    app.lead('indexer', ({ signal }) => {
+      signal.addEventListener('abort', () => events.push('aborted'))
+      led!.resolve()
+    })
+    app.queue('mails').consume(async ({ signal }) => {
+      ran!.resolve()
+      await once(signal, 'abort')
+    })
+    await app.queue('mails').enqueue('welcome')
+    await app.register({ port: 80 })
+    const lock = await app.lock('order')
+    await Promise.all([led!.promise, ran!.promise])
+    const other = addReplica()
+    const own = await other.lock('other')
+    other.lead('indexer', () => {
+      events.push('moved')
+      moved!.resolve()
+    })
+    other.queue('mails').consume(() => reran!.resolve())
+    const process = cluster.process(app.instance)
+    if (state === 'isolated') cluster.isolate(process)
+    if (state === 'paused') process.pause()
+
+    await clock.expireLease(app)
+
+    expect(lock.signal.aborted).toBe(state !== 'paused')
+    const next = await other.lock('order', { waitMs: 0 })
+    expect(next.fencingToken).toBeGreaterThan(lock.fencingToken)
+    await moved!.promise
+    if (state !== 'running') await reran!.promise
+    process.resume()
+    expect(events).toEqual(state === 'paused' ? ['moved', 'aborted'] : ['aborted', 'moved'])
+    expect([lock.signal.aborted, own.signal.aborted]).toEqual([true, false])
+    cluster.heal()
+    expect(await app.lock('again', () => 'held')).toBe('held')
+  })
+})
+
+test('an option that is undefined has its default', async () => {
+  const options = { service: undefined, cluster: { size: undefined }, clientOptions: undefined }
+  await using started = await startTestCoordinator(options)
+  const replica = started.addReplica({ service: undefined })
+  expect([replica.service, started.cluster.members.length]).toEqual(['test', 1])
+  const healthOptions = { everyMs: undefined, timeoutMs: undefined }
+  await replica.register({ port: 80, health: () => true, healthOptions })
 })
 
 test('stop() closes every replica, even one that is cut off', async () => {

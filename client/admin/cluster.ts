@@ -72,7 +72,7 @@ export class ClusterClient {
    *   list, which may be out of date.
    */
   async list(
-    options: RequestOptions & { readonly linearizable?: boolean } = {},
+    options: RequestOptions & { readonly linearizable?: boolean | undefined } = {},
   ): Promise<Member[]> {
     checkOptions(options, SERVICE_NAMES.memberList, 'cluster.list()')
     const request = { linearizable: toBoolean(options.linearizable, 'linearizable', true) }

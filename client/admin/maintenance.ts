@@ -259,7 +259,7 @@ export class MaintenanceClient {
    */
   async hashKv(
     endpoint?: string,
-    options: RequestOptions & { readonly revision?: number } = {},
+    options: RequestOptions & { readonly revision?: number | undefined } = {},
   ): Promise<KeysHash> {
     checkOptions(options, SERVICE_NAMES.hashKv, 'maintenance.hashKv()')
     const request = { revision: toCount(options.revision, 'revision') }
@@ -367,7 +367,9 @@ export class MaintenanceClient {
    */
   async saveSnapshot(
     path: string,
-    options: SnapshotOptions & { readonly onProgress?: (chunk: SnapshotChunk) => void } = {},
+    options: SnapshotOptions & {
+      readonly onProgress?: ((chunk: SnapshotChunk) => void) | undefined
+    } = {},
   ): Promise<SavedSnapshot> {
     checkOptions(options, SNAPSHOT_NAMES.saveSnapshot, 'maintenance.saveSnapshot()')
     if (typeof path !== 'string' || path === '')

@@ -13,35 +13,35 @@ export interface CacheOptions<T = KeyValue> {
    * It runs when a key-value pair is first read, and the read throws its errors. Later reads return
    * the same object, with any changes that callers have made to it.
    */
-  readonly decode?: (kv: KeyValue) => T
+  readonly decode?: ((kv: KeyValue) => T) | undefined
   /**
    * Maximum number of keys. If the range has more, the cache fails with `too-many-keys`. Default
    * 1,000,000.
    */
-  readonly keysMax?: number
+  readonly keysMax?: number | undefined
   /** Whether to switch to another member if the current one has no leader. Default true. */
-  readonly requireLeader?: boolean
+  readonly requireLeader?: boolean | undefined
   /**
    * Closes the cache. Reads then fail with `cancelled`, or with `deadline-exceeded` if the signal
    * comes from `AbortSignal.timeout()`.
    */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Options for waiting until the cache is ready or has reached a revision. */
 export interface CacheWait {
   /** Aborts the wait with `cancelled`, or `deadline-exceeded` for `AbortSignal.timeout()`. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /**
    * Time limit in milliseconds. Default: the client's `timeoutMs`, except that `ready()` has no
    * limit.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 /** Options for a read that returns the cached value at once, even if it is out of date. */
 export interface PresentRead {
-  readonly consistent?: false
+  readonly consistent?: false | undefined
 }
 
 /** Options for a read that first waits until the cache has caught up with the store. */

@@ -20,11 +20,11 @@ import { invalidVariable } from '../options/environment.js'
  */
 export interface TlsSettings extends TlsOptions {
   /** File with the trusted CA certificates. */
-  readonly caFile?: string
+  readonly caFile?: string | undefined
   /** File with the client certificate. */
-  readonly certFile?: string
+  readonly certFile?: string | undefined
   /** File with the private key of the client certificate. */
-  readonly keyFile?: string
+  readonly keyFile?: string | undefined
 }
 
 const PEM_KINDS = ['ca', 'cert', 'key'] as const

@@ -13,47 +13,47 @@ export interface CallOptions {
   /**
    * Time limit in milliseconds, after which the call fails with DEADLINE_EXCEEDED. Default: none.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Aborts the call with CANCELLED. */
   readonly signal?: AbortSignal | undefined
-  readonly metadata?: Metadata
+  readonly metadata?: Metadata | undefined
 }
 
 /** TLS options for a channel. Certificates and keys are in PEM format. */
 export interface TlsOptions {
   /** Trusted CA certificates. Default: those that Node trusts. */
-  readonly ca?: string | Uint8Array
+  readonly ca?: string | Uint8Array | undefined
   /** Client certificate, for servers that require one. */
-  readonly cert?: string | Uint8Array
+  readonly cert?: string | Uint8Array | undefined
   /** The private key of `cert`. */
-  readonly key?: string | Uint8Array
+  readonly key?: string | Uint8Array | undefined
   /** Host name in the server's certificate, if it differs from the address. */
-  readonly serverName?: string
+  readonly serverName?: string | undefined
   /** Whether to accept any certificate, which allows man-in-the-middle attacks. Default false. */
-  readonly insecureSkipVerify?: boolean
+  readonly insecureSkipVerify?: boolean | undefined
 }
 
 /** Options for a channel. */
 export interface ChannelOptions {
-  readonly tls?: TlsOptions
+  readonly tls?: TlsOptions | undefined
   /** Interval between pings while calls are open, in milliseconds. Default: no pings. */
-  readonly keepAliveIntervalMs?: number
+  readonly keepAliveIntervalMs?: number | undefined
   /**
    * Time limit for the response to a ping, in milliseconds. After it, the connection is closed.
    */
-  readonly keepAliveTimeoutMs?: number
+  readonly keepAliveTimeoutMs?: number | undefined
   /**
    * Time limit for connecting, in milliseconds. After it, waiting calls fail with UNAVAILABLE and
    * `neverSent`. Default: the call's timeout.
    */
-  readonly connectTimeoutMs?: number
+  readonly connectTimeoutMs?: number | undefined
   /** Largest message that is accepted, in bytes. Default 2^31 - 1. */
-  readonly receiveBytesMax?: number
+  readonly receiveBytesMax?: number | undefined
   /**
    * For lifelines: called with the addresses and ports of both ends of each new connection. A
    * transport that never calls it counts as a proxy.
    */
-  readonly onConnected?: (ends: string) => void
+  readonly onConnected?: ((ends: string) => void) | undefined
 }
 
 /**

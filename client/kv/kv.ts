@@ -287,7 +287,7 @@ export class KvClient {
    */
   async compact(
     revision: number,
-    options: RequestOptions & { readonly physical?: boolean } = {},
+    options: RequestOptions & { readonly physical?: boolean | undefined } = {},
   ): Promise<void> {
     toPositiveCount(revision, 'revision')
     checkOptions(options, KV_NAMES.compact, 'kv.compact()')

@@ -22,7 +22,7 @@ export type PiecesOptions = Omit<RangeOptions, 'sort' | 'countOnly'>
 /** Options for `kv.pages`. */
 export interface PagesOptions extends PiecesOptions {
   /** Keys per page. Default 1000. */
-  readonly pageSize?: number
+  readonly pageSize?: number | undefined
 }
 
 /**

@@ -32,46 +32,46 @@ export interface Header {
 /** Options for a read. */
 export interface ReadOptions {
   /** Revision to read. Default: the latest. */
-  readonly revision?: number
+  readonly revision?: number | undefined
   /**
    * Whether a member may respond from its own state, which may be out of date. Default false: the
    * read is linearizable.
    */
-  readonly serializable?: boolean
+  readonly serializable?: boolean | undefined
 }
 
 /** Options for reading a range. */
 export interface RangeOptions extends ReadOptions {
   /** Maximum number of keys; 0 for no limit. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** What to sort by. Default `key`. */
-  readonly sort?: 'key' | 'version' | 'createRevision' | 'modRevision' | 'value'
+  readonly sort?: 'key' | 'version' | 'createRevision' | 'modRevision' | 'value' | undefined
   /** Sort order. Default `ascending`. */
-  readonly order?: 'ascending' | 'descending'
+  readonly order?: 'ascending' | 'descending' | undefined
   /** Whether to omit the values. etcd 3.7 then also reports every lease as 0n. */
-  readonly keysOnly?: boolean
+  readonly keysOnly?: boolean | undefined
   /** Whether to return only the number of keys. */
-  readonly countOnly?: boolean
+  readonly countOnly?: boolean | undefined
   /** Leaves out keys that were last put before this revision. */
-  readonly minModRevision?: number
+  readonly minModRevision?: number | undefined
   /** Leaves out keys that were last put after this revision. */
-  readonly maxModRevision?: number
+  readonly maxModRevision?: number | undefined
   /** Leaves out keys that were created before this revision. */
-  readonly minCreateRevision?: number
+  readonly minCreateRevision?: number | undefined
   /** Leaves out keys that were created after this revision. */
-  readonly maxCreateRevision?: number
+  readonly maxCreateRevision?: number | undefined
 }
 
 /** Options for `kv.put`. */
 export interface PutOptions {
   /** Lease to attach the key to. Default: none. */
-  readonly lease?: Lease | bigint
+  readonly lease?: Lease | bigint | undefined
   /** Whether to return the previous key-value pair. */
-  readonly prevKv?: boolean
+  readonly prevKv?: boolean | undefined
   /** Whether the key keeps its current value. The given value must be empty. */
-  readonly ignoreValue?: boolean
+  readonly ignoreValue?: boolean | undefined
   /** Whether the key keeps its current lease. */
-  readonly ignoreLease?: boolean
+  readonly ignoreLease?: boolean | undefined
 }
 
 /** Lets the key of `kv.put` or `kv.create` expire. */
@@ -99,7 +99,7 @@ export interface GuardedOptions {
    * Lease to attach the key to; `0n` for none. Default: a new key has no lease, and an existing key
    * keeps its own.
    */
-  readonly lease?: Lease | bigint
+  readonly lease?: Lease | bigint | undefined
 }
 
 /** Options for `kv.update`. */
@@ -108,13 +108,13 @@ export interface UpdateOptions extends GuardedOptions {
    * Maximum number of attempts, after which the update fails with `conflict`. Those that lose to
    * an earlier update of this client do not count. Default 64.
    */
-  readonly attemptsMax?: number
+  readonly attemptsMax?: number | undefined
 }
 
 /** Options for `kv.delete`. */
 export interface DeleteOptions {
   /** Whether to return the deleted key-value pairs. */
-  readonly prevKv?: boolean
+  readonly prevKv?: boolean | undefined
 }
 
 /** Result of a range read. */

@@ -156,6 +156,17 @@ export class KeepAliveHub implements SharedStreamListener<LeaseKeepAliveResponse
     return renewal
   }
 
+  /** Returns the ids of the leases that are being renewed. */
+  listLeases(): bigint[] {
+    return [...this.#renewals.keys()]
+  }
+
+  /** Reports leases as lost, as after a TTL without a response. Used by the test clock. */
+  expire(ids: readonly bigint[]): void {
+    for (const renewal of this.#allRenewals())
+      if (ids.includes(renewal.id)) renewal.fail(createError('lease-expired'))
+  }
+
   /** Removes a renewal. Used by {@link Renewal}. */
   remove(renewal: Renewal): void {
     this.threadLeases.delete(renewal)

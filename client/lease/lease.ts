@@ -47,9 +47,10 @@ export interface TimeToLive {
  * await using alive = client.lease.keepAlive(lease, { onLost: () => stopWorking() })
  */
 export class LeaseClient {
+  /** @internal */
+  readonly renewals: KeepAliveHub
   readonly #connection: Connection
   readonly #calls: Calls
-  readonly #hub: KeepAliveHub
   readonly #keyPrefix: Uint8Array | undefined
 
   /** @internal Created by the client. */
@@ -62,7 +63,7 @@ export class LeaseClient {
     this.#keyPrefix = keyPrefix
     this.#connection = connection
     this.#calls = calls
-    this.#hub = hub
+    this.renewals = hub
   }
 
   /**
@@ -70,7 +71,7 @@ export class LeaseClient {
    *   renewal stream of this one.
    */
   withCalls(calls: Calls, keyPrefix?: Uint8Array): LeaseClient {
-    return new LeaseClient(this.#connection, calls, this.#hub, keyPrefix)
+    return new LeaseClient(this.#connection, calls, this.renewals, keyPrefix)
   }
 
   /**
@@ -82,7 +83,7 @@ export class LeaseClient {
    */
   async grant(
     ttlSeconds: number,
-    options: RequestOptions & { readonly id?: bigint } = {},
+    options: RequestOptions & { readonly id?: bigint | undefined } = {},
   ): Promise<GrantedLease> {
     checkOptions(options, SERVICE_NAMES.grant, 'lease.grant()')
     checkTtlSeconds(ttlSeconds, 'The TTL')
@@ -143,7 +144,7 @@ export class LeaseClient {
       const timer = this.#connection.runningClock.after(timeoutMs, () =>
         fail(this.#connection.createTimeoutError()),
       )
-      const renewal = this.#hub.add(leaseId, undefined, {
+      const renewal = this.renewals.add(leaseId, undefined, {
         onSent: (endpoint) => call.recordAttempt(endpoint),
         onRenewed: (_sentAtMs, ttlSeconds) => {
           settle()
@@ -174,14 +175,14 @@ export class LeaseClient {
     this.#connection.assertOpen()
     checkListener(listener)
     if (typeof lease !== 'object' || lease === null)
-      return this.#hub.add(toLeaseId(lease), undefined, listener)
+      return this.renewals.add(toLeaseId(lease), undefined, listener)
     const id = toLeaseId(lease)
     for (const name of ['ttlSeconds', 'grantedAtMs'] as const)
       if (!Number.isFinite(lease[name]))
         throw invalidArgument(
           `The lease must be one returned by lease.grant(), or its id, not ${describeValue(lease)} whose ${name} is ${describeValue(lease[name])}.`,
         )
-    return this.#hub.add(id, lease, listener, this.#keyPrefix)
+    return this.renewals.add(id, lease, listener, this.#keyPrefix)
   }
 
   /** @internal Asks the members to revoke a lease when this process ends. */
@@ -197,7 +198,7 @@ export class LeaseClient {
    */
   async timeToLive(
     lease: Lease | bigint,
-    options: RequestOptions & { readonly keys?: boolean } = {},
+    options: RequestOptions & { readonly keys?: boolean | undefined } = {},
   ): Promise<TimeToLive> {
     checkOptions(options, SERVICE_NAMES.timeToLive, 'lease.timeToLive()')
     const request = { ID: toLeaseId(lease), keys: toBoolean(options.keys, 'keys') }

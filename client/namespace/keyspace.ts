@@ -29,14 +29,14 @@ export interface Keyspace {
    * Log that the client and its recipes write to. Other implementations of this interface may omit
    * it.
    */
-  readonly log?: Log
+  readonly log?: Log | undefined
   /** Whether the client is closed. */
   readonly closed: boolean
   /**
    * Time limit of calls that set none, in milliseconds. Other implementations of this interface may
    * omit it.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** @internal The database's quota in bytes, if it has one. Known after a write to a backlog. */
   readonly quotaBytes?: number | undefined
   /** @internal Whether the client has a password, token or certificate that may name a user. */

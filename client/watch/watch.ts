@@ -19,36 +19,36 @@ import { Watcher } from './watcher.js'
 /** Options for a watch. */
 export interface WatchOptions {
   /** First revision to report, at least 1. Default: the next revision. */
-  readonly startRevision?: number
+  readonly startRevision?: number | undefined
   /** Whether to report the previous key-value pair of each change. */
-  readonly prevKv?: boolean
+  readonly prevKv?: boolean | undefined
   /** `no-put` or `no-delete`. The server applies them. */
-  readonly filters?: readonly ('no-put' | 'no-delete')[]
+  readonly filters?: readonly ('no-put' | 'no-delete')[] | undefined
   /** Whether to request progress notifications (empty batches) while nothing changes. */
-  readonly progressNotify?: boolean
+  readonly progressNotify?: boolean | undefined
   /** Whether the server may split a large revision into several messages. The client joins them. */
-  readonly fragment?: boolean
+  readonly fragment?: boolean | undefined
   /** Whether to move to another member if the current one has no leader. Default true. */
-  readonly requireLeader?: boolean
+  readonly requireLeader?: boolean | undefined
   /**
    * What to do if the next revision is compacted before it has been delivered. `fail` (default):
    * fail with `compacted`. `relist`: list the range, report the differences as synthetic events,
    * and continue. With `relist`, the client also lists the keys at the start, needs about a hundred
    * bytes of memory for each key in addition to the key itself, and applies `filters` itself.
    */
-  readonly onCompacted?: 'fail' | 'relist'
+  readonly onCompacted?: 'fail' | 'relist' | undefined
   /**
    * Maximum number of buffered events. When it is reached, the watch is paused on the server.
    * Default 10,000.
    */
-  readonly bufferEventsMax?: number
+  readonly bufferEventsMax?: number | undefined
   /**
    * Maximum number of buffered bytes of keys and values. Default 4 MiB. A single message may exceed
    * it.
    */
-  readonly bufferBytesMax?: number
+  readonly bufferBytesMax?: number | undefined
   /** Aborts the watch with `cancelled`, or `deadline-exceeded` for `AbortSignal.timeout()`. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Option names for a watch. */

@@ -35,7 +35,7 @@ export interface LatchOptions {
    * Id of this caller, which is counted only once, even if its process restarts. Must not be empty
    * or contain `/`. Without it, each `countDown` needs an `id`.
    */
-  readonly id?: string
+  readonly id?: string | undefined
 }
 
 const OPTION_NAMES: Known<keyof LatchOptions> = { id: true }
@@ -43,7 +43,7 @@ const OPTION_NAMES: Known<keyof LatchOptions> = { id: true }
 /** Options for {@link Latch.countDown}. */
 export interface CountDownOptions extends WaitOptions {
   /** Id of the caller to count, which stays the same after a restart. Required, unless the latch has one. */
-  readonly id?: string
+  readonly id?: string | undefined
 }
 
 const COUNT_DOWN_NAMES: Known<keyof CountDownOptions> = { id: true, signal: true, timeoutMs: true }

@@ -33,11 +33,11 @@ export interface ConfigTreeOptions<T> {
    * Validates the whole tree, and may convert it. Can come from any library that supports Standard
    * Schema.
    */
-  readonly schema?: StandardSchema<unknown, T>
+  readonly schema?: StandardSchema<unknown, T> | undefined
   /** Encoding of the individual values. Default: JSON. */
-  readonly codec?: ValueCodec<unknown>
+  readonly codec?: ValueCodec<unknown> | undefined
   /** Value to use while there are no keys, and until the keys have been read. */
-  readonly default?: T
+  readonly default?: T | undefined
 }
 
 const OPTION_NAMES: Known<keyof ConfigTreeOptions<unknown>> = {

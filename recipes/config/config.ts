@@ -35,9 +35,9 @@ import { LastValidValue } from './last-valid-value.js'
 /** Options for a {@link Config}. */
 export interface ConfigOptions<T> {
   /** Encoding of the value. Use `json(schema)` to validate it. Default: JSON without validation. */
-  readonly codec?: ValueCodec<T>
+  readonly codec?: ValueCodec<T> | undefined
   /** Value to use while the key does not exist, and until it has been read. */
-  readonly default?: T
+  readonly default?: T | undefined
 }
 
 const OPTION_NAMES: Known<keyof ConfigOptions<unknown>> = { codec: true, default: true }

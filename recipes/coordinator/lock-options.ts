@@ -18,7 +18,7 @@ export interface LockOptions extends ScopeOptions, HandlerTimeoutOptions {
    * How long to wait for other holders, in milliseconds; 0 does not wait. The cluster gets at least
    * 2 s to respond. Default: 10,000.
    */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
   /** Aborting ends the wait with `cancelled`. It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined
 }

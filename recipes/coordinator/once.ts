@@ -41,7 +41,7 @@ export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
    *
    * The result may stay a sixteenth and 3 s longer, and more if the cluster changes its leader.
    */
-  readonly keepMs?: number
+  readonly keepMs?: number | undefined
   /**
    * How long to wait while another caller runs the work, in milliseconds; 0 does not wait. Default:
    * no limit.
@@ -49,7 +49,7 @@ export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
    * A call that is already waiting goes on waiting in an outage. A new one fails with
    * `unavailable`.
    */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
   /** Aborting ends the wait with `cancelled`. It has no effect once this call runs the work. */
   readonly signal?: AbortSignal | undefined
 }

@@ -38,17 +38,17 @@ export interface CoordinatorOptions extends ReleaseOptions {
   /** Version of the program, shown in the registry. */
   readonly version?: string | undefined
   /** Prefix of all keys. Default: `conclave`. */
-  readonly prefix?: string
+  readonly prefix?: string | undefined
   /**
    * Time to live of the leases, in seconds. A dead process loses what it holds after this time.
    * Default: 10.
    */
-  readonly ttlSeconds?: number
+  readonly ttlSeconds?: number | undefined
   /**
    * How long locks, permits, leaderships, ticks, items and `once` stay with this process while its
    * event loop is blocked, in milliseconds. Default: 60,000, or 0 if `ttlSeconds` is below 10.
    */
-  readonly blockedMsMax?: number
+  readonly blockedMsMax?: number | undefined
   /**
    * How long running items, ticks and `once` go on while the cluster does not respond, and how long
    * `enqueue` and `publish` wait for it, in milliseconds. Default: 0.
@@ -61,7 +61,7 @@ export interface CoordinatorOptions extends ReleaseOptions {
    * To keep writes in order, an `enqueue` waits for the whole of an earlier `enqueueMany` to its
    * queue. Calls with `whenFull: 'wait'` to a queue with `lengthMax` wait without this limit.
    */
-  readonly outageMsMax?: number
+  readonly outageMsMax?: number | undefined
   /**
    * Time limit for `close()`, in milliseconds. Default: 25,000.
    *
@@ -69,18 +69,18 @@ export interface CoordinatorOptions extends ReleaseOptions {
    * `once` 2.5 s before it. A callback that still runs keeps what it holds until 1 s before it.
    * With a limit below 10 s, these times shrink in proportion.
    */
-  readonly closeTimeoutMs?: number
+  readonly closeTimeoutMs?: number | undefined
   /** How `fetch`, `resolve` and `instances` choose among the instances of every service. */
-  readonly discovery?: DiscoveryOptions
+  readonly discovery?: DiscoveryOptions | undefined
   /**
    * An existing client to use in place of `endpoints` and `clientOptions`. `close()` leaves it
    * open.
    */
-  readonly client?: Client
+  readonly client?: Client | undefined
   /** URLs of the cluster's members. Default: `CONCLAVE_ENDPOINTS`, or `http://127.0.0.1:2379`. */
-  readonly endpoints?: ConnectOptions['endpoints']
+  readonly endpoints?: ConnectOptions['endpoints'] | undefined
   /** Other options for the client that the coordinator creates, such as `tls`, `auth` and `log`. */
-  readonly clientOptions?: ConnectOptions
+  readonly clientOptions?: ConnectOptions | undefined
 }
 
 /** The option `discovery` of a `Coordinator`. */
@@ -92,7 +92,7 @@ export type DiscoveryOptions = Pick<
 /** Whom a name belongs to. */
 export interface ScopeOptions {
   /** Whether all services share the name. Default: it belongs to this service. */
-  readonly shared?: boolean
+  readonly shared?: boolean | undefined
 }
 
 /** Options for `Coordinator.lead`. */
@@ -113,7 +113,7 @@ export interface JobOptions<Data = unknown>
    *
    * A restart does not repeat the first run, even if it has failed.
    */
-  readonly firstRun?: 'now' | 'scheduled'
+  readonly firstRun?: 'now' | 'scheduled' | undefined
 }
 
 /** Options for `Coordinator.queue`. The lease is that of the coordinator. */

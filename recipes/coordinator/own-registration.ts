@@ -31,7 +31,7 @@ export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'
   /** The service that clients ask for. Call `register` once for each name. Default: the coordinator's `service`. */
   readonly name?: string | undefined
   /** Port that clients connect to. Default: that of `server`. */
-  readonly port?: number
+  readonly port?: number | undefined
   /**
    * Server that `close()` shuts down once the instance has left the registry.
    *
@@ -43,26 +43,26 @@ export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'
    *   shutdown, but not before `idle` has settled.
    * - Another protocol: when the program ends it; with `idle`, like a WebSocket.
    */
-  readonly server?: ClosableServer
+  readonly server?: ClosableServer | undefined
   /**
    * Host name or IP address that clients connect to. Default: the address to which `server` is
    * bound, or else the local address from which this process reaches the cluster.
    */
   readonly address?: string | undefined
   /** Default: `https` if `server` uses TLS, or else `http`. */
-  readonly protocol?: string
+  readonly protocol?: string | undefined
   /**
    * The instance is `up` once this has passed, and `down` while it throws or returns false. It runs at
    * once, and then as in `checkOwn`.
    */
-  readonly health?: (instance: Instance, signal: AbortSignal) => unknown
+  readonly health?: ((instance: Instance, signal: AbortSignal) => unknown) | undefined
   /** Interval and limits for `health`. */
-  readonly healthOptions?: HealthCheckOptions
+  readonly healthOptions?: HealthCheckOptions | undefined
   /**
    * Waits for pending requests. `close()` calls it once the instance has left the registry, and
    * keeps the WebSockets of `server` open until it has settled.
    */
-  readonly idle?: () => unknown
+  readonly idle?: (() => unknown) | undefined
 }
 
 const REGISTER_NAMES: Known<keyof RegisterOptions> = {

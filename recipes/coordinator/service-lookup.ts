@@ -21,7 +21,7 @@ import type { DiscoveryOptions } from './options.js'
 /** Options for `Coordinator.resolve`. */
 export interface ResolveOptions {
   /** How long to wait for an instance that is `up`, in milliseconds. Default: 10,000. */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
   /** With the policy `consistent-hash`, calls with one key get the same instance. Default: any instance. */
   readonly key?: string | undefined
   readonly signal?: AbortSignal | undefined

@@ -16,22 +16,22 @@ const CAUSES_MAX = 8
 /** One error in a chain of causes. */
 export interface FailureCause {
   /** Class of the error, such as `TypeError`. Absent if the value was not an error. */
-  readonly name?: string
+  readonly name?: string | undefined
   /** The message, or the contents of a value that has none. */
   readonly message: string
   /** The value's `code`, `status` or `statusCode`, such as `ECONNREFUSED` or 402. */
-  readonly code?: string | number
+  readonly code?: string | number | undefined
 }
 
 /** Why a handler failed. Its message has at most 1,000 characters. */
 export interface Failure extends FailureCause {
   /** The frames of the stack trace, at most 2,000 characters. Absent if the value had none. */
-  readonly stack?: string
+  readonly stack?: string | undefined
   /**
    * The chain of `cause`, and the `errors` of an `AggregateError`, nearest first. At most 8, each
    * with at most 300 characters of its message. Absent if there are none.
    */
-  readonly causes?: readonly FailureCause[]
+  readonly causes?: readonly FailureCause[] | undefined
 }
 
 /** Records any thrown value, without its secrets. Never throws. */

@@ -20,9 +20,9 @@ import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-
 /** Options for a {@link Sequence}. */
 export interface SequenceOptions {
   /** How many numbers to reserve at once, from 1 to 1,000,000,000. Default: 1. */
-  readonly blockSize?: number
+  readonly blockSize?: number | undefined
   /** First number of a new sequence. Default: 1. */
-  readonly first?: number
+  readonly first?: number | undefined
 }
 
 const OPTION_NAMES: Known<keyof SequenceOptions> = { blockSize: true, first: true }

@@ -41,15 +41,15 @@ export interface WorkerIdOptions extends ReleaseOptions {
    * Size of an id in bits, from 1 to 20: ids range from 0 to 2^bits - 1. Default: 10, as in
    * snowflake ids.
    */
-  readonly bits?: number
+  readonly bits?: number | undefined
   /** Highest id. Overrides `bits`. */
-  readonly max?: number
+  readonly max?: number | undefined
   /**
    * Minimum time before a released or lost id is reused, in milliseconds. Default: 0.
    *
    * Neither `release()` nor `releaseOn` frees the id sooner, but deleting its key does.
    */
-  readonly quarantineMs?: number
+  readonly quarantineMs?: number | undefined
 }
 
 const OPTION_NAMES: Known<keyof WorkerIdOptions> = {

@@ -27,14 +27,14 @@ import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 /** Options for a {@link RunCoordinator}. */
 export interface RunCoordinatorOptions {
   /** Prefix of the keys that mark runs as taken. Default: `node-cron`. */
-  readonly prefix?: string
+  readonly prefix?: string | undefined
   /**
    * How long a process tries to claim a run before it skips the run, in milliseconds. Default:
    * 5000.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Name of the process, stored with its claims. Default: random. */
-  readonly owner?: string
+  readonly owner?: string | undefined
 }
 
 const OPTION_NAMES: Known<keyof RunCoordinatorOptions> = {

@@ -50,7 +50,7 @@ import type {
 /** Options for an {@link Inspector}. */
 export interface InspectorOptions {
   /** The option `prefix` of the Coordinators. Default: `conclave`. */
-  readonly prefix?: string
+  readonly prefix?: string | undefined
 }
 
 /** Options for a question to an {@link Inspector}. `timeoutMs` applies to each of its requests. */
@@ -137,7 +137,7 @@ export class Inspector {
    */
   async releaseLock(
     name: string,
-    options: RequestOptions & { readonly fencingToken?: number } = {},
+    options: RequestOptions & { readonly fencingToken?: number | undefined } = {},
   ): Promise<Contender[]> {
     const locks = new LockReader(this.#read(name, options, RELEASE_NAMES), 'lock')
     const { fencingToken } = options

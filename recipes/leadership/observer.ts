@@ -102,7 +102,7 @@ export class ElectionObserver {
    * @throws {ConclaveError} `cancelled`: the signal aborted; `closed`, `permission-denied`, ….
    */
   observe(
-    options: { readonly signal?: AbortSignal } = {},
+    options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Candidate | null, void, undefined> {
     checkOptionNames(options, OBSERVE_NAMES)
     checkSignal(options.signal)

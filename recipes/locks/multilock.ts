@@ -32,7 +32,7 @@ import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 /** Options for a {@link MultiLock}. */
 export interface MultiLockOptions extends ReleaseOptions {
   /** Value of the keys, shown to other contenders. Default: the session's owner. */
-  readonly owner?: string
+  readonly owner?: string | undefined
 }
 
 /** Names of the {@link MultiLockOptions}. */

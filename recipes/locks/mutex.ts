@@ -21,12 +21,12 @@ import { type HandlerTimeoutOptions, useLock } from './use-lock.js'
 /** Options for a {@link Mutex}. */
 export interface MutexOptions extends ReleaseOptions {
   /** Value of the key, shown to other contenders. Default: the session's owner. */
-  readonly owner?: string
+  readonly owner?: string | undefined
   /**
    * Whether callers with the same session and owner share the lock and its fencing token. Each must
    * release it. Default: false.
    */
-  readonly reentrant?: boolean
+  readonly reentrant?: boolean | undefined
 }
 
 /** Names of the {@link MutexOptions}. */

@@ -14,7 +14,7 @@ import { ReadSide, WriteSide } from './rwlock-sides.js'
 /** Options for a {@link RWLock}. */
 export interface RWLockOptions extends ReleaseOptions {
   /** Value of the keys, shown to other contenders. Default: the session's owner. */
-  readonly owner?: string
+  readonly owner?: string | undefined
 }
 
 /** Names of the {@link RWLockOptions}. */

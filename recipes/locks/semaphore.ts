@@ -37,9 +37,9 @@ export interface SemaphoreOptions extends ReleaseOptions {
    * deployment, each applies its own. A limit from `setLimit()` replaces it. Default: the number that
    * another client has passed last, unless the semaphore has been idle for an hour since.
    */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** Name of the holder, shown to other contenders. Default: the session's owner. */
-  readonly owner?: string
+  readonly owner?: string | undefined
 }
 
 /** Names of the {@link SemaphoreOptions}. */
@@ -48,7 +48,7 @@ const OPTION_NAMES: Known<keyof SemaphoreOptions> = { limit: true, owner: true, 
 /** How many permits to acquire, and how long to wait for them. */
 export interface PermitOptions extends WaitLimitOptions {
   /** Number of permits to acquire. Default: 1. */
-  readonly permits?: number
+  readonly permits?: number | undefined
 }
 
 /** Names of the {@link PermitOptions}. */

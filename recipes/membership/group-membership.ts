@@ -45,14 +45,14 @@ import { PersistentNode } from './persistent-node.js'
 /** Options for a {@link GroupMembership}. */
 export interface GroupOptions<T> extends SessionSourceOptions {
   /** Id of this process in the group. Required to join. Must not be empty or contain `/`. */
-  readonly memberId?: string
+  readonly memberId?: string | undefined
   /** Encoding of payloads. Default: JSON. */
-  readonly codec?: ValueCodec<T>
+  readonly codec?: ValueCodec<T> | undefined
   /**
    * Whether to replace a member with the same id at once, instead of waiting until it leaves.
    * Default: false.
    */
-  readonly takeOver?: boolean
+  readonly takeOver?: boolean | undefined
 }
 
 /** Names of the {@link GroupOptions}. */

@@ -28,7 +28,7 @@ export interface PartitionerOptions<T> {
    * Returns the weight of a member, 0 or greater. Must return the same weight in every process. If
    * it throws or returns an invalid weight, the weight is 0. Default: 1 for all members.
    */
-  readonly weightOf?: (member: GroupMember<T>) => number
+  readonly weightOf?: ((member: GroupMember<T>) => number) | undefined
 }
 
 /** Names of the {@link PartitionerOptions}. */

@@ -13,9 +13,9 @@ export interface PersistentNodeOptions<T> extends SessionSourceOptions {
    * With `ephemeral`, the key has a lease, and disappears after a crash. With `persistent`, it has
    * none, and survives a crash. Default: `ephemeral`.
    */
-  readonly mode?: 'ephemeral' | 'persistent'
+  readonly mode?: 'ephemeral' | 'persistent' | undefined
   /** Encoding of values. Default: JSON. */
-  readonly codec?: Pick<ValueCodec<unknown, T>, 'encode'>
+  readonly codec?: Pick<ValueCodec<unknown, T>, 'encode'> | undefined
   /**
    * Function that returns whether a starting node replaces a key that another client holds. By
    * default, an ephemeral node waits, and a persistent one replaces the key.
@@ -24,7 +24,7 @@ export interface PersistentNodeOptions<T> extends SessionSourceOptions {
    * the store. If it throws or rejects, the node emits `error`, waiting calls fail, and it is asked
    * again after a delay.
    */
-  readonly takeOver?: (holder: KeyValue) => boolean | Promise<boolean>
+  readonly takeOver?: ((holder: KeyValue) => boolean | Promise<boolean>) | undefined
 }
 
 /** Names of the {@link PersistentNodeOptions}. */

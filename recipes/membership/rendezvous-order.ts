@@ -8,7 +8,7 @@ import { type Hash64, xxh64, xxh64OfPair } from './xxh64.js'
 export interface RendezvousMember {
   readonly id: string
   /** Share of the keys relative to the other members; greater than 0. Default: 1. */
-  readonly weight?: number
+  readonly weight?: number | undefined
 }
 
 /**

@@ -50,13 +50,13 @@ import { watchSubscriber } from './watch-subscriber.js'
 /** Options for a {@link Topic}. */
 export interface TopicOptions<Out, In = Out> {
   /** How values are stored. Default: JSON. */
-  readonly codec?: ValueCodec<Out, In>
+  readonly codec?: ValueCodec<Out, In> | undefined
   /**
    * Which messages to keep, whatever the cursors have read. Publishing stores it, and publishers
    * without this option follow the stored one. Default: the newest 1000 messages, and those that a
    * cursor has not acknowledged, up to 100,000 messages, 64 MiB and a sixteenth of the store's quota.
    */
-  readonly retention?: Retention
+  readonly retention?: Retention | undefined
 }
 
 const OPTION_NAMES: Known<keyof TopicOptions<unknown, unknown>> = { codec: true, retention: true }
@@ -75,9 +75,9 @@ export interface SubscribeOptions {
    * If the store has not reached the revision, as after a restore, the subscriber starts with the
    * next message that is published.
    */
-  readonly from?: 'new' | 'oldest' | number | TopicCursor
+  readonly from?: 'new' | 'oldest' | number | TopicCursor | undefined
   /** Aborting ends the iteration with `cancelled`. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 const SUBSCRIBE_NAMES: Known<keyof SubscribeOptions> = { from: true, signal: true }

@@ -25,7 +25,7 @@ export interface QueueOptions<Out = unknown, In = Out>
    * and treats a rejection as above. After `claim`, `receive`, `get` and `dead.list`, await it
    * yourself: it rejects with `invalid-value`.
    */
-  readonly codec?: ValueCodec<Out, In>
+  readonly codec?: ValueCodec<Out, In> | undefined
   /**
    * Upper bound on unfinished items, at which `enqueue` throws a `QueueFullError`. Set the same
    * value in every producer. Default: no limit.
@@ -33,7 +33,7 @@ export interface QueueOptions<Out = unknown, In = Out>
    * Ready, delayed and claimed items count, and dead letters do not. Near the limit, an enqueue
    * takes one more round trip to count the items. While the queue is full, it needs a watch.
    */
-  readonly lengthMax?: number
+  readonly lengthMax?: number | undefined
   /**
    * How long an id is remembered after its enqueue, in seconds. It can last twice as long. With 0,
    * an id is free as soon as its item is done. Default: 60.
@@ -41,14 +41,14 @@ export interface QueueOptions<Out = unknown, In = Out>
    * It must be 0, or an integer from 10 to 86,400. It also limits how long an enqueue is retried,
    * and for how long a dead letter makes its id a duplicate.
    */
-  readonly dedupSeconds?: number
+  readonly dedupSeconds?: number | undefined
   /**
    * How many finished items and dead letters stay, and for how long: `{ done: { count, ageMs },
    * dead: { count, ageMs } }`. Default: only dead letters stay, forever.
    *
    * A consumer's option comes before a producer's.
    */
-  readonly keep?: KeepOptions
+  readonly keep?: KeepOptions | undefined
 }
 
 export const QUEUE_OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
@@ -77,7 +77,7 @@ export interface EnqueueOptions extends WaitOptions {
    * call that does not wait for room and has no `timeoutMs` fails once the cluster has not
    * responded for the client's `timeoutMs`.
    */
-  readonly whenFull?: 'fail' | 'wait'
+  readonly whenFull?: 'fail' | 'wait' | undefined
   /**
    * How long to wait for room, in milliseconds, before the call fails with `deadline-exceeded`.
    * Default with `whenFull: 'wait'`: no limit.
@@ -104,9 +104,9 @@ export const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
 /** Options for {@link Queue.replace}. */
 export interface ReplaceOptions extends WaitOptions {
   /** New priority, an integer from -1000 to 1000. Default: unchanged. */
-  readonly priority?: number
+  readonly priority?: number | undefined
   /** New delay from now, in milliseconds, from 0 to 100 years. Default: the due time is kept. */
-  readonly delayMs?: number
+  readonly delayMs?: number | undefined
 }
 
 export const REPLACE_NAMES: Known<keyof ReplaceOptions> = {
@@ -118,7 +118,7 @@ export const REPLACE_NAMES: Known<keyof ReplaceOptions> = {
 /** Options for {@link Queue.claim}. */
 export interface ClaimOptions extends WaitLimitOptions {
   /** Upper bound on the items, from 1 to 1000. Default: 1. */
-  readonly max?: number
+  readonly max?: number | undefined
 }
 
 export const CLAIM_NAMES: Known<keyof ClaimOptions> = { max: true, ...WAIT_LIMIT_NAMES }

@@ -37,19 +37,19 @@ import { ResponseHistory } from './response-history.js'
 /** How instances are picked. */
 export interface BalancerOptions {
   /** Load-balancing policy. Default: `weighted-round-robin`. */
-  readonly policy?: PickPolicy
+  readonly policy?: PickPolicy | undefined
   /**
    * Settings of the circuit breaker, which avoids an instance after failures: `failures`,
    * `backoffMinMs`, `backoffMaxMs` and `shareMax`. False turns it off.
    */
-  readonly ejection?: EjectionOptions | false
+  readonly ejection?: EjectionOptions | false | undefined
   /**
    * Whether `draining` instances are picked if no other one is available. Default: false.
    *
    * They are then treated like `up` instances with weight 0, so a service whose instances all drain
    * keeps getting requests.
    */
-  readonly pickDraining?: boolean
+  readonly pickDraining?: boolean | undefined
 }
 
 /** Options for picking an instance. */

@@ -15,11 +15,11 @@ import { formatFailure, recordFailure } from '../core/failure-record.js'
 /** Options for `Registration.drain` and `Registry.drain`. */
 export interface DrainOptions {
   /** How long clients have to stop sending requests, in milliseconds. Default: 2000. */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
   /** Waits for pending requests, for example by shutting the server down gracefully. */
-  readonly idle?: () => Promise<unknown>
+  readonly idle?: (() => Promise<unknown>) | undefined
   /** Time limit for `idle`, in milliseconds. Default: 30,000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Aborting skips the waits. */
   readonly signal?: AbortSignal | undefined
 }

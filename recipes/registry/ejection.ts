@@ -24,13 +24,13 @@ import { type BackoffOptions, resolveBackoff } from '../core/checks/backoff.js'
 /** When instances are ejected after failures. */
 export interface EjectionOptions extends BackoffOptions {
   /** Number of consecutive failures after which an instance is ejected, at least 1. Default: 5. */
-  readonly failures?: number
+  readonly failures?: number | undefined
   /** Duration of the first ejection, in milliseconds. It doubles each time. Default: 10,000. */
   readonly backoffMinMs?: number | undefined
   /** Longest duration of an ejection, in milliseconds. Default: 300,000. */
   readonly backoffMaxMs?: number | undefined
   /** Share of the instances that may be ejected at a time, from 0 to 1. Default: 0.5. */
-  readonly shareMax?: number
+  readonly shareMax?: number | undefined
 }
 
 const OPTION_NAMES: Known<keyof EjectionOptions> = {

@@ -24,6 +24,7 @@ import {
   invalidArgument,
   isError,
   type Known,
+  omitUndefined,
   readProperty,
   runInCleanContext,
   sleep,
@@ -47,15 +48,15 @@ type AnyCheck = (instance: Instance, signal: AbortSignal) => unknown
 /** Options for health checks. */
 export interface HealthCheckOptions {
   /** Pause between two checks of an instance, in milliseconds. Default: 5000. */
-  readonly everyMs?: number
+  readonly everyMs?: number | undefined
   /** Time limit for a check, in milliseconds. Default: 1000. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** Number of consecutive failures after which an instance is unhealthy. Default: 3. */
-  readonly failures?: number
+  readonly failures?: number | undefined
   /** Number of consecutive successes after which an instance is healthy again. Default: 1. */
-  readonly successes?: number
+  readonly successes?: number | undefined
   /** Upper bound on concurrent checks. Default: 16. */
-  readonly concurrency?: number
+  readonly concurrency?: number | undefined
 }
 
 const OPTION_NAMES: Known<keyof HealthCheckOptions> = {
@@ -357,7 +358,7 @@ function findProblem(result: unknown): string | undefined {
 export function resolveCheckRules(options: HealthCheckOptions): CheckRules {
   checkOptionNames(options, OPTION_NAMES)
   const defaults = { everyMs: 5_000, timeoutMs: 1_000, failures: 3, successes: 1, concurrency: 16 }
-  const rules = { ...defaults, ...options }
+  const rules = { ...defaults, ...omitUndefined(options) }
   for (const [name, value] of Object.entries(rules)) checkPositive(value, name)
   return rules
 }

@@ -8,6 +8,7 @@ import {
   describeValue,
   invalidArgument,
   type Known,
+  type Optional,
 } from '../../client/internal.js'
 import { checkSegment } from '../core/checks/names.js'
 import { parseAddress } from './address.js'
@@ -59,7 +60,7 @@ export interface NewInstance {
   /** Name of the service. Must not contain `/`. */
   readonly name: string
   /** Default: random. If another process has registered the same id, this one replaces it. */
-  readonly id?: string
+  readonly id?: string | undefined
   /**
    * Host name or IP address that clients connect to. Brackets around an IPv6 address are removed.
    * An address that other machines cannot reach, such as `0.0.0.0`, is logged as a warning. So are
@@ -68,13 +69,13 @@ export interface NewInstance {
    */
   readonly address: string
   readonly port: number
-  readonly protocol?: string
-  readonly version?: string
+  readonly protocol?: string | undefined
+  readonly version?: string | undefined
   /** From 0 to 1,000,000. Default: 1. */
-  readonly weight?: number
-  readonly metadata?: InstanceMetadata
+  readonly weight?: number | undefined
+  readonly metadata?: InstanceMetadata | undefined
   /** Default: `up`. */
-  readonly status?: InstanceStatus
+  readonly status?: InstanceStatus | undefined
 }
 
 const INSTANCE_NAMES: Known<keyof NewInstance> = {
@@ -90,7 +91,7 @@ const INSTANCE_NAMES: Known<keyof NewInstance> = {
 }
 
 /** Fields that can change while an instance is registered. */
-export type InstanceChange = Partial<Pick<Instance, 'status' | 'weight' | 'metadata'>>
+export type InstanceChange = Optional<Pick<Instance, 'status' | 'weight' | 'metadata'>>
 
 const CHANGE_NAMES: Known<keyof InstanceChange> = { status: true, weight: true, metadata: true }
 

@@ -17,6 +17,7 @@ import {
   checkPositive,
   checkSignal,
   type Listener,
+  omitUndefined,
   randomId,
   sleep,
 } from '../../client/internal.js'
@@ -309,9 +310,4 @@ export class Registration implements AsyncDisposable {
   get #isUnhealthy(): boolean {
     return [...this.#failingChecks.values()].includes('down')
   }
-}
-
-/** Omits fields that are undefined. */
-function omitUndefined(change: InstanceChange): InstanceChange {
-  return Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined))
 }

@@ -42,7 +42,7 @@ export interface RegistryOptions extends ReleaseOptions {
    * Time to live of the lease, in seconds, after which the instances of a dead process are removed
    * at the latest. Default: 15.
    */
-  readonly ttlSeconds?: number
+  readonly ttlSeconds?: number | undefined
 }
 
 const OPTION_NAMES: Known<keyof RegistryOptions> = { ttlSeconds: true, ...RELEASE_NAMES }

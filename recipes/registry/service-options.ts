@@ -12,7 +12,7 @@ export interface ServiceOptions extends BalancerOptions {
    *
    * If it throws, the view ignores the instance and emits `invalid`.
    */
-  readonly accepts?: (instance: Instance) => boolean
+  readonly accepts?: ((instance: Instance) => boolean) | undefined
   /**
    * Vanished instances keep their shares while at most this share of the instances is registered, from
    * 0 to 1. False forgets them at once. Default: 0, which makes them a last resort.
@@ -20,24 +20,24 @@ export interface ServiceOptions extends BalancerOptions {
    * An instance has vanished if its lease ended while it was `up`. It does not count while its latest
    * probe has failed to connect. A registry probes up to 1,000 instances at a time.
    */
-  readonly protectThreshold?: number | false
+  readonly protectThreshold?: number | false | undefined
   /**
    * How long vanished instances are kept, in milliseconds. Default: an hour for HTTP and gRPC,
    * otherwise a minute.
    *
    * No instance expires while the store cannot be reached.
    */
-  readonly protectMs?: number
+  readonly protectMs?: number | undefined
   /**
    * How long requests wait for an instance that has lost its registration and whose event loop is
    * blocked, in milliseconds. Default: 60,000.
    */
-  readonly blockedMsMax?: number
+  readonly blockedMsMax?: number | undefined
   /**
    * Upper bound on the service's instances. With more, the `Service` emits `error` and keeps its
    * last list. Default: 100,000.
    */
-  readonly instancesMax?: number
+  readonly instancesMax?: number | undefined
 }
 
 /** Names of the {@link ServiceOptions}. */

@@ -59,12 +59,12 @@ export { Transaction, type TransactionEntry } from './transaction.js'
 /** Options for {@link stm}. */
 export interface StmOptions extends WaitOptions {
   /** Isolation level. Default: `serializable-snapshot`. */
-  readonly isolation?: Isolation
+  readonly isolation?: Isolation | undefined
   /**
    * Upper bound on the number of attempts, at least 1. After that many conflicts, `stm` fails with
    * a `ConflictError`. Default: 64.
    */
-  readonly attemptsMax?: number
+  readonly attemptsMax?: number | undefined
   /**
    * Upper bound on the number of conditions in the commit, and on the number of writes. It must not
    * exceed the servers' `--max-txn-ops`. Default: 128.
@@ -73,7 +73,7 @@ export interface StmOptions extends WaitOptions {
    * and each range that is read needs a condition. If the transaction reads anything, so does each
    * key that it writes without reading.
    */
-  readonly opsMax?: number
+  readonly opsMax?: number | undefined
   /**
    * Prefix of the keys with which clients take turns, and find out whether a commit with a lost
    * response was applied. False turns both off. Default: `stm-marks`, if the user may write there.
@@ -82,14 +82,14 @@ export interface StmOptions extends WaitOptions {
    * commit fails with `outcome-unknown`. If you choose a prefix, the user needs `readwrite` on
    * `<markPrefix>/`.
    */
-  readonly markPrefix?: string | false
+  readonly markPrefix?: string | false | undefined
   /**
    * Called after each attempt that met a conflict, for example for metrics.
    *
    * If it throws, `stm` rejects with the same error. A promise that it returns is not awaited; a
    * rejection is logged.
    */
-  readonly onConflict?: (attempt: number) => void
+  readonly onConflict?: ((attempt: number) => void) | undefined
 }
 
 const OPTION_NAMES: Known<keyof StmOptions> = {

@@ -121,7 +121,7 @@ export class Transaction<Out = unknown, In = Out> {
    * @throws {ConclaveError} `invalid-argument`, `too-many-operations`; `invalid-value`: the changed
    *   value would not be read back.
    */
-  put(key: Bytes, value: In, options: { readonly lease?: Lease | bigint } = {}): void {
+  put(key: Bytes, value: In, options: { readonly lease?: Lease | bigint | undefined } = {}): void {
     checkBytes(key, 'key')
     checkOptionNames(options, PUT_NAMES)
     const { writes, seen, checkSize } = this.#getOpenAttempt()

@@ -4,6 +4,7 @@
  * without the unit: `electionTimeoutMs` is `--election-timeout`. Editors show the doc comments.
  */
 
+import type { Optional } from '../../client/options/optional.js'
 import {
   type DiscoveringMember,
   type InitialCluster,
@@ -682,7 +683,7 @@ export const OPTION_LIST = Object.entries<Option>(OPTIONS) as [keyof AllOptions,
  * TLS options for `https://` and `unixs://` URLs. Files are in PEM format, and are read again when
  * they change. By default no file is set, lists are empty and switches are off.
  */
-export interface MemberTlsOptions extends Partial<OptionValues<typeof TLS_OPTIONS>> {}
+export interface MemberTlsOptions extends Optional<OptionValues<typeof TLS_OPTIONS>> {}
 
 /** Options for a member. All have defaults. */
-export interface MemberOptions extends Partial<Omit<AllOptions, keyof typeof COMMAND_OPTIONS>> {}
+export interface MemberOptions extends Optional<Omit<AllOptions, keyof typeof COMMAND_OPTIONS>> {}

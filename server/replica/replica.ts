@@ -61,7 +61,7 @@ export interface Replica<Command, Result> extends AsyncDisposable {
    */
   addMember(
     peerUrls: readonly string[],
-    options?: { readonly isLearner?: boolean },
+    options?: { readonly isLearner?: boolean | undefined },
   ): Promise<bigint>
   /**
    * Makes a learner a voter, once it has at least 90% of the leader's log.

@@ -41,9 +41,9 @@ export interface ReplicaOptions extends Pick<ServerOptions, OptionName> {
   /** Peer URLs of all members by name. A member with data uses only its own. */
   readonly initialCluster: Readonly<Record<string, readonly string[]>>
   /** URLs on which to accept other members. Default: this member's URLs in `initialCluster`. */
-  readonly listenPeerUrls?: readonly string[]
+  readonly listenPeerUrls?: readonly string[] | undefined
   /** Distinguishes clusters with the same URLs. Default `conclave-raft`. */
-  readonly initialClusterToken?: string
+  readonly initialClusterToken?: string | undefined
 }
 
 const REPLICA_OPTION_TYPES = Object.fromEntries(

@@ -58,8 +58,8 @@ export type StreamHandler<Request, Response> = (
  */
 export interface Route {
   readonly method: Method<unknown, unknown, MethodKind>
-  readonly unary?: UnaryHandler<unknown, unknown>
-  readonly streaming?: StreamHandler<unknown, unknown>
+  readonly unary?: UnaryHandler<unknown, unknown> | undefined
+  readonly streaming?: StreamHandler<unknown, unknown> | undefined
 }
 
 /** All handlers of a server. Calls to other paths fail with UNIMPLEMENTED. */

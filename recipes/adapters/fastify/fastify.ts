@@ -27,9 +27,9 @@ export type FastifyConclaveOptions = (
    * Whether to add the server to the service registry when it listens. It can also be the options
    * of `app.register`. Default: true.
    */
-  readonly register?: boolean | Omit<RegisterOptions, 'server'>
+  readonly register?: boolean | Omit<RegisterOptions, 'server'> | undefined
   /** Whether SIGTERM and SIGINT close the server and end the process. Default: false. */
-  readonly closeOnSignals?: boolean
+  readonly closeOnSignals?: boolean | undefined
 }
 
 /**
@@ -71,7 +71,8 @@ function getCoordinator(
   if (!('coordinator' in options)) {
     // A server without a logger has one that discards everything.
     if (options.client !== undefined || !('bindings' in log)) return new Coordinator(options)
-    return new Coordinator({ ...options, clientOptions: { log, ...options.clientOptions } })
+    const clientOptions = { ...options.clientOptions, log: options.clientOptions?.log ?? log }
+    return new Coordinator({ ...options, clientOptions })
   }
   if (options.coordinator instanceof Coordinator && Object.keys(options).length === 1)
     return options.coordinator

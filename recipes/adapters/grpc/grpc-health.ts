@@ -21,9 +21,9 @@ import { loadProgramCopies } from '../program-copies.js'
 /** Options for {@link grpcCheck}. */
 export interface GrpcCheckOptions {
   /** Service to check. Default: empty, which stands for the whole server. */
-  readonly service?: string
+  readonly service?: string | undefined
   /** Default: no TLS. */
-  readonly credentials?: ownGrpc.ChannelCredentials
+  readonly credentials?: ownGrpc.ChannelCredentials | undefined
 }
 
 const OPTION_NAMES: Known<keyof GrpcCheckOptions> = { service: true, credentials: true }

@@ -44,12 +44,12 @@ export interface GrpcModule {
 /** Options for {@link registerConclaveResolver}. */
 export interface ConclaveResolverOptions extends Omit<ServiceOptions, 'policy'> {
   /** Authority of the targets that use this registry. Default: empty. */
-  readonly authority?: string
+  readonly authority?: string | undefined
   /**
    * The `@grpc/grpc-js` module whose channels use the resolver. Default: the copies that conclave
    * and the program's main script import.
    */
-  readonly grpc?: GrpcModule
+  readonly grpc?: GrpcModule | undefined
 }
 
 const OPTION_NAMES: Known<keyof ConclaveResolverOptions> = {

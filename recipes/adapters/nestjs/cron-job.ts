@@ -15,26 +15,26 @@ export type CronTime = string | Date | { toJSDate(): Date }
 /** Options for `@Cron()`: those of `@nestjs/schedule`, and those of `Coordinator.schedule`. */
 export interface CronOptions extends JobOptions {
   /** Name of the job. Default: `<class>.<method>`. */
-  readonly name?: string
+  readonly name?: string | undefined
   /** IANA time zone of the schedule. Default: the zone of this process. */
-  readonly timeZone?: string
+  readonly timeZone?: string | undefined
   /**
    * Offset from UTC in minutes, instead of `timeZone`.
    *
    * It is a multiple of 60 from -720 to 840, or the offset of a zone without daylight saving time,
    * such as 330.
    */
-  readonly utcOffset?: number
+  readonly utcOffset?: number | undefined
   /** Whether this instance leaves the job out until its `start()` is called. Default: false. */
-  readonly disabled?: boolean
+  readonly disabled?: boolean | undefined
   /** Whether to skip ticks while a run is active on any instance. Default: false. */
-  readonly waitForCompletion?: boolean
+  readonly waitForCompletion?: boolean | undefined
   /** Time from the start until this instance takes part in the job, in milliseconds. Default: 0. */
-  readonly initialDelay?: number
+  readonly initialDelay?: number | undefined
   /** Has no effect: the connection to the cluster keeps the process alive. */
-  readonly unrefTimeout?: boolean
+  readonly unrefTimeout?: boolean | undefined
   /** Has no effect: a tick may be a minute late. */
-  readonly threshold?: number
+  readonly threshold?: number | undefined
 }
 
 /** Returns the ticks of a job. @throws {ConclaveError} `invalid-argument`. */

@@ -19,9 +19,9 @@ type Run = Parameters<JobHandler>[0]
 /** Options for `@Lock()`. */
 export interface LockMethodOptions {
   /** How long to wait for another holder, in milliseconds. 0 does not wait. Default: 10,000. */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
   /** Whether the name is shared with other services. Default: false. */
-  readonly shared?: boolean
+  readonly shared?: boolean | undefined
 }
 
 /** What each decorator except `@Lock()` stores. */

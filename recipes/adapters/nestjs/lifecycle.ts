@@ -34,7 +34,10 @@ export function createCoordinator(given: ConclaveModuleOptions): Coordinator {
     error: (message: string) => logger.error(message),
   }
   const { endpoints, clientOptions } = options
-  const app = new Coordinator({ ...options, clientOptions: { log, ...clientOptions } })
+  const app = new Coordinator({
+    ...options,
+    clientOptions: { ...clientOptions, log: clientOptions?.log ?? log },
+  })
   const { NODE_ENV, CONCLAVE_ENDPOINTS } = process.env
   if (NODE_ENV !== 'test') return app
   // Many tests never close their application.

@@ -12,17 +12,17 @@ export interface ConclaveModuleOptions extends CoordinatorOptions {
    *
    * An application without an HTTP server needs `port`, and registers when it starts.
    */
-  readonly register?: boolean | Omit<RegisterOptions, 'server'>
+  readonly register?: boolean | Omit<RegisterOptions, 'server'> | undefined
   /** Whether this replica runs the methods with `@Cron()`. Default: true. */
-  readonly cronJobs?: boolean
+  readonly cronJobs?: boolean | undefined
   /** Whether this replica runs the methods with `@Consume()`. Default: true. */
-  readonly consumers?: boolean
+  readonly consumers?: boolean | undefined
 }
 
 /** Options for `ConclaveModule.forRootAsync` with a function. */
 export interface ConclaveModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
   /** Providers to pass to `useFactory`. */
-  readonly inject?: FactoryProvider['inject']
+  readonly inject?: FactoryProvider['inject'] | undefined
   readonly useFactory: FactoryProvider<ConclaveModuleOptions>['useFactory']
 }
 

@@ -22,7 +22,7 @@ export interface RegisterQueueOptions extends CoordinatorQueueOptions<unknown, n
 export interface RegisterQueueAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
   readonly name: Name
   /** Providers to pass to `useFactory`. */
-  readonly inject?: FactoryProvider['inject']
+  readonly inject?: FactoryProvider['inject'] | undefined
   /** Returns the options of `Coordinator.queue`. */
   readonly useFactory: FactoryProvider<CoordinatorQueueOptions<unknown, never>>['useFactory']
 }

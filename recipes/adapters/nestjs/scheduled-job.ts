@@ -153,7 +153,7 @@ export class ScheduledJob {
   }
 
   /** Returns the finished runs of all replicas, newest first. `limit` defaults to 20. */
-  async history(options: { readonly limit?: number } = {}): Promise<RunRecord[]> {
+  async history(options: { readonly limit?: number | undefined } = {}): Promise<RunRecord[]> {
     return this.#openGroup().history(this.#method.name, options)
   }
 

@@ -20,13 +20,13 @@ export interface ConclaveThrottlerStorageOptions {
   /**
    * How long a request waits for the cluster, in milliseconds, for each throttler. Default: 1000.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /**
    * Whether requests pass while the cluster is down or full. Default: false, so they get a 503.
    *
    * A visitor that the replica knows to be blocked stays blocked.
    */
-  readonly failOpen?: boolean
+  readonly failOpen?: boolean | undefined
 }
 
 /** Replaces an infinite limit or duration, which JSON cannot hold. */

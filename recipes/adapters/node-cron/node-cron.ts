@@ -42,7 +42,7 @@ export interface DistributeOptions extends RunCoordinatorOptions {
    * The `node-cron` module whose tasks use the cluster. Default: the copies that conclave and the
    * program's main script load with `import` or `require`.
    */
-  readonly nodeCron?: NodeCronModule
+  readonly nodeCron?: NodeCronModule | undefined
 }
 
 /** Options for a task that runs in only one process at a time. */

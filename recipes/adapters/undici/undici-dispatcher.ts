@@ -35,17 +35,17 @@ export interface RegistryDispatcherOptions extends ServiceOptions {
    * Dispatcher that sends the requests. It is closed with this one. Default: an `Agent` for each
    * instance, which is closed when the instance leaves.
    */
-  readonly agent?: Dispatcher
+  readonly agent?: Dispatcher | undefined
   /** Suffix of host names that stand for services. Default: `.conclave`. */
-  readonly suffix?: string
+  readonly suffix?: string | undefined
   /** How many instances to try, including the first, if a request can be repeated. Default: 3. */
-  readonly attemptsMax?: number
+  readonly attemptsMax?: number | undefined
   /** Returns a request's key for the policy `consistent-hash`. */
-  readonly key?: (options: Dispatcher.DispatchOptions) => string | undefined
+  readonly key?: ((options: Dispatcher.DispatchOptions) => string | undefined) | undefined
   /** Whether a status counts as a failure of the instance. Default: 502, 503 and 504. */
-  readonly isFailure?: (status: number) => boolean
+  readonly isFailure?: ((status: number) => boolean) | undefined
   /** Time limit for loading the instances, in milliseconds. Default: 10,000. */
-  readonly readyTimeoutMs?: number
+  readonly readyTimeoutMs?: number | undefined
 }
 
 const OPTION_NAMES: Known<keyof RegistryDispatcherOptions> = {

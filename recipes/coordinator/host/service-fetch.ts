@@ -22,7 +22,7 @@ import { ServiceCall } from './service-call.js'
 /** Options for `Coordinator.fetch`: those of the global `fetch`, and two more. */
 export interface FetchOptions extends RequestInit {
   /** How long to wait for an instance that accepts the connection, in milliseconds. Default: 10,000. */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
   /** With the policy `consistent-hash`, requests with one key go to the same instance. Default: any instance. */
   readonly key?: string | undefined
 }
@@ -70,7 +70,8 @@ export class ServiceFetch {
     checkNotNegative(waitMs, 'waitMs')
     const request = new Request(input, options)
     const { method, referrer, referrerPolicy } = request
-    const mayFollow = isSafeMethod(method) || input instanceof Request || 'redirect' in options
+    const mayFollow =
+      isSafeMethod(method) || input instanceof Request || options.redirect !== undefined
     const redirect = mayFollow ? request.redirect : 'manual'
     // `fetch` resets the referrer of a request that comes with options.
     const init = { ...rest, redirect, referrer, referrerPolicy, ...(dispatcher && { dispatcher }) }

@@ -14,7 +14,7 @@ import { pickReleaseOptions, RELEASE_NAMES, type ReleaseOptions } from './releas
 /** Options for a `Session`. */
 export interface SessionOptions extends RequestOptions, ReleaseOptions {
   /** Time to live of the lease, in whole seconds. Default: 10. */
-  readonly ttlSeconds?: number
+  readonly ttlSeconds?: number | undefined
   /**
    * Time between the abort of the signals and the earliest expiry of the lease, in milliseconds.
    * Default: a tenth of the TTL; maximum: half of it.
@@ -22,7 +22,7 @@ export interface SessionOptions extends RequestOptions, ReleaseOptions {
    * The margin covers clock drift and the time it takes to stop the work. Raise it if the clocks of
    * your machines run at different speeds.
    */
-  readonly marginMs?: number
+  readonly marginMs?: number | undefined
   /**
    * How long a thread renews the lease while the event loop is blocked, in milliseconds; 0 starts no
    * thread. Default: 60,000, or 0 if the TTL is below 10 s.
@@ -32,11 +32,11 @@ export interface SessionOptions extends RequestOptions, ReleaseOptions {
    * 10 to 13 MB. There is none on Deno and Bun, with a custom `transport` or `clock`, or under
    * Node's permission model without `--allow-worker`.
    */
-  readonly blockedMsMax?: number
+  readonly blockedMsMax?: number | undefined
   /**
    * Name under which operators see this process as the holder of its keys. Default: a random id.
    */
-  readonly owner?: string
+  readonly owner?: string | undefined
 }
 
 /** What a source adds to the options of its sessions. */

@@ -48,14 +48,14 @@ export interface ReleaseOptions {
    *
    * See {@link ReleaseOn} for the conditions and the risks.
    */
-  readonly releaseOn?: ReleaseOn
+  readonly releaseOn?: ReleaseOn | undefined
   /**
    * Delay between the end of a process's connection and the release by `releaseOn`, in whole
    * milliseconds up to 60,000. Default: 0, or 50 through a proxy.
    *
    * If the lease expires first, its keys are freed then. Has no effect with `expiry`.
    */
-  readonly releaseDelayMs?: number
+  readonly releaseDelayMs?: number | undefined
 }
 
 /** Names of the {@link ReleaseOptions}. */

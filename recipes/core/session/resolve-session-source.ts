@@ -11,9 +11,9 @@ export interface SessionSourceOptions extends ReleaseOptions {
    * Session source to share with other recipes, so that they all use one lease. Default: the recipe
    * creates its own. Not allowed with `releaseOn`, which the source has itself.
    */
-  readonly sessions?: SessionSource
+  readonly sessions?: SessionSource | undefined
   /** TTL of the recipe's own sessions, in seconds. Default: 10. Not allowed with `sessions`. */
-  readonly ttlSeconds?: number
+  readonly ttlSeconds?: number | undefined
 }
 
 /** The session source to use, and whether the recipe must close it. */

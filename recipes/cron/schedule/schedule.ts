@@ -37,7 +37,7 @@ export interface ScheduleOptions {
    * IANA time zone in which the fields apply. Default: the zone that a prefix `CRON_TZ=` or `TZ=`
    * names, or else `UTC`, whatever the process uses.
    */
-  readonly timeZone?: string
+  readonly timeZone?: string | undefined
   /**
    * What happens to fixed times of day when the clocks change. Default: `debian`.
    *
@@ -45,22 +45,22 @@ export interface ScheduleOptions {
    * - `skip`: skipped times do not run; repeated times run once.
    * - `twice`: skipped times do not run; repeated times run twice.
    */
-  readonly dst?: DstRule
+  readonly dst?: DstRule | undefined
   /**
    * Name from which the value of `H` is derived, such as the job's name. Required if the expression
    * contains `H`. Must not be empty.
    */
-  readonly name?: string
+  readonly name?: string | undefined
   /**
    * Whether a day must match one of the two day fields or both, if both are restricted (neither
    * begins with `*` or `?`). Default: `or`, as in cron.
    */
-  readonly dayMatch?: 'or' | 'and'
+  readonly dayMatch?: 'or' | 'and' | undefined
   /**
    * The scheduler for which the expression was written. Default: `unix`, with a warning if the
    * expression shows signs of another dialect.
    */
-  readonly dialect?: CronDialect
+  readonly dialect?: CronDialect | undefined
 }
 
 const OPTION_NAMES: Known<keyof ScheduleOptions> = {

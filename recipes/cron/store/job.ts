@@ -36,7 +36,7 @@ export interface JobAfter {
    * Outcome of the other job after which this one runs. `failure` stands for any outcome except
    * `success`; `end` stands for any outcome. Default: `success`.
    */
-  readonly on?: 'success' | 'failure' | 'end'
+  readonly on?: 'success' | 'failure' | 'end' | undefined
 }
 
 /**
@@ -47,7 +47,7 @@ export interface CronJob<Data = unknown> {
   /** Name of the job, of at most 4,096 bytes. */
   readonly name: string
   /** Cron expression, or a nickname such as `@daily`; see `parseSchedule`. */
-  readonly schedule?: string
+  readonly schedule?: string | undefined
   /**
    * The scheduler for which the expression was written: `unix`, `quartz`, `aws`, `spring`,
    * `node-cron` or `npm-cron`. Default: `unix`.
@@ -55,46 +55,46 @@ export interface CronJob<Data = unknown> {
    * Without it, signs of another dialect cause a warning. The job is stored with the `unix`
    * expression for the same times.
    */
-  readonly dialect?: CronDialect
+  readonly dialect?: CronDialect | undefined
   /**
    * IANA time zone of the schedule. Default: that of its prefix `CRON_TZ=`, or else UTC.
    *
    * Abbreviations such as `BST` are refused. A stored job that has one runs as before, and `put`
    * accepts it as long as the zone stays the same. Both log a warning.
    */
-  readonly timeZone?: string
+  readonly timeZone?: string | undefined
   /**
    * What happens to a fixed time of day when daylight saving time begins or ends: `debian`, `skip`
    * or `twice`. Default: `debian`.
    */
-  readonly dst?: DstRule
+  readonly dst?: DstRule | undefined
   /** When to run once, in milliseconds since 1970. */
-  readonly runAtMs?: number
+  readonly runAtMs?: number | undefined
   /**
    * Delay after which the job runs once, in milliseconds.
    *
    * A negative value means now. Until the run starts, a put with the same delay keeps the time, and
    * another delay moves it. Afterwards, a put runs the job again only with `removeWhenDone`.
    */
-  readonly runInMs?: number
+  readonly runInMs?: number | undefined
   /**
    * Whether to remove a job with `runAtMs` or `runInMs` once its run has succeeded. Default: false.
    *
    * A job that did not succeed stays until its history expires. A put after the run has started
    * runs the job again.
    */
-  readonly removeWhenDone?: boolean
+  readonly removeWhenDone?: boolean | undefined
   /**
    * With `{ job, on }`, this job runs whenever a run of the other job has ended. `on` is `success`
    * (default), `failure` or `end`.
    *
    * The other job's retries come first. One run starts at most 1000 jobs.
    */
-  readonly after?: JobAfter
+  readonly after?: JobAfter | undefined
   /** Name of the handler. Default: the job's name. */
-  readonly handler?: string
+  readonly handler?: string | undefined
   /** A JSON value that the handler receives as `data`. */
-  readonly data?: Data
+  readonly data?: Data | undefined
   /**
    * Number of nodes on which each tick runs, or `all` for every node that can run the job. Default:
    * 1.
@@ -103,9 +103,9 @@ export interface CronJob<Data = unknown> {
    * repeats, retries and buffered runs, so one node can run several parts of a tick. With `all`, no
    * node stands in for another.
    */
-  readonly nodes?: number | 'all'
+  readonly nodes?: number | 'all' | undefined
   /** Tags that a node must have to run the job. */
-  readonly tags?: NodeTags
+  readonly tags?: NodeTags | undefined
   /**
    * What happens to a tick while an earlier run is active. Default: `skip`, but a job for a single
    * time waits.
@@ -119,7 +119,7 @@ export interface CronJob<Data = unknown> {
    * `trigger` or `backfill`. A run is active until its end is stored, so an outage can make it
    * overlap later ticks.
    */
-  readonly overlap?: OverlapOption
+  readonly overlap?: OverlapOption | undefined
   /**
    * Which late ticks still run: `skip`, `one` or `all`. Default: all ticks that are at most a minute
    * late, or else the latest one, up to a day late.
@@ -127,13 +127,13 @@ export interface CronJob<Data = unknown> {
    * `graceMs` alone means `skip`, and `windowMs` alone means `one`. Without this option, a job with
    * `runAtMs` or `runInMs` runs however late it is. Nodes of 0.6 apply only the default's first half.
    */
-  readonly catchUp?: CatchUp
+  readonly catchUp?: CatchUp | undefined
   /** How late a tick may run with `catchUp: 'skip'`, in milliseconds. Default: 60,000. */
-  readonly graceMs?: number
+  readonly graceMs?: number | undefined
   /** How late a tick may run with `catchUp: 'one'` or `'all'`, in milliseconds. Default: a day. */
-  readonly windowMs?: number
+  readonly windowMs?: number | undefined
   /** Maximum number of missed ticks that run with `catchUp: 'all'`. Default: 100. */
-  readonly catchUpMax?: number
+  readonly catchUpMax?: number | undefined
   /**
    * What happens to a run whose node crashes: `mark-lost` records it as lost, and `rerun` starts it
    * again. Default: `mark-lost`.
@@ -142,58 +142,58 @@ export interface CronJob<Data = unknown> {
    * after ten repeats. If the response to a claim is lost together with the session, the run counts
    * as crashed although its handler was never called.
    */
-  readonly recover?: 'mark-lost' | 'rerun'
+  readonly recover?: 'mark-lost' | 'rerun' | undefined
   /**
    * Maximum number of attempts per run, from 1 to 1000. Default: 1, so a failed run is not retried;
    * 5 if `backoffMinMs` or `backoffMaxMs` is set.
    */
-  readonly attemptsMax?: number
+  readonly attemptsMax?: number | undefined
   /**
    * Delay before the second attempt, in milliseconds. It doubles with each attempt, and each delay
    * is shortened at random by up to half. Default: 1000.
    */
-  readonly backoffMinMs?: number
+  readonly backoffMinMs?: number | undefined
   /**
    * Longest delay between two attempts, in milliseconds. Default: 60,000, or `backoffMinMs` if that
    * is greater.
    */
-  readonly backoffMaxMs?: number
+  readonly backoffMaxMs?: number | undefined
   /**
    * Timeout for one attempt, in milliseconds. After that, the signal aborts and the attempt counts
    * as failed. Default: no limit.
    */
-  readonly handlerTimeoutMs?: number
+  readonly handlerTimeoutMs?: number | undefined
   /**
    * Delays each tick by up to this many milliseconds, but not beyond the next tick. Default: 0.
    *
    * The delay of a tick is the same on every node.
    */
-  readonly jitterMs?: number
+  readonly jitterMs?: number | undefined
   /** The job has no ticks before this time, in milliseconds since 1970. */
-  readonly startMs?: number
+  readonly startMs?: number | undefined
   /** The job has no ticks at or after this time, in milliseconds since 1970. */
-  readonly endMs?: number
+  readonly endMs?: number | undefined
   /**
    * Maximum number of ticks that run over the job's lifetime. Default: no limit.
    *
    * Retries, `trigger` and `backfill` do not count. With `nodes: 'all'`, the limit applies to each
    * node.
    */
-  readonly runsMax?: number
+  readonly runsMax?: number | undefined
   /** Whether to pause the job when the last attempt of a run fails or times out. Default: false. */
-  readonly pauseOnFailure?: boolean
+  readonly pauseOnFailure?: boolean | undefined
   /**
    * Number of runs kept in the history. 0 keeps none. Default: 100.
    *
    * At times, up to 8 more exist. The runs that ended first are deleted first.
    */
-  readonly historyMax?: number
+  readonly historyMax?: number | undefined
   /**
    * How long runs are kept after their end, in milliseconds. Default: 7 days.
    *
    * While any node of the group is running, runs are deleted within about a minute of that age.
    */
-  readonly historyAgeMs?: number
+  readonly historyAgeMs?: number | undefined
 }
 
 /** The call to `put` that set a job's current schedule. */

@@ -29,7 +29,7 @@ import { compareFence, settlePut } from './unanswered-put.js'
 /** Options for `Cron.trigger` and `Cron.backfill`. */
 export interface TriggerOptions extends RequestOptions {
   /** What to do if a run is active. Default: wait, unless the job of a trigger sets `overlap`. */
-  readonly overlap?: OverlapOption
+  readonly overlap?: OverlapOption | undefined
   /** Passed to the handler instead of the job's data. Must be representable in JSON. */
   readonly data?: unknown
 }

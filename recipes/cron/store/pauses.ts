@@ -24,9 +24,9 @@ export interface PauseOptions extends RequestOptions {
   /** Name of the job. Default: all jobs in the group. */
   readonly job?: Name
   /** Reason, shown by `Cron.jobs`. Its secrets are hidden, as in a failure. Default: empty. */
-  readonly note?: string
+  readonly note?: string | undefined
   /** Who paused or resumed it, shown by `Cron.jobs`. Default: empty. */
-  readonly by?: string
+  readonly by?: string | undefined
 }
 
 const CONFLICTS_MAX = 10

@@ -60,9 +60,9 @@ export interface DeadLetter<T = unknown> {
 /** Options for {@link DeadLetters.list}. */
 export interface DeadListOptions extends RequestOptions {
   /** Upper bound on results, from 1 to 1000. Default: 100. */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** Return only items whose id sorts after this one. */
-  readonly after?: string
+  readonly after?: string | undefined
 }
 
 const LIST_NAMES: Known<keyof DeadListOptions> = {

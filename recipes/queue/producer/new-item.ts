@@ -22,7 +22,7 @@ export interface ItemOptions {
   /**
    * Items with a higher priority are delivered first. An integer from -1000 to 1000. Default: 0.
    */
-  readonly priority?: number
+  readonly priority?: number | undefined
   /**
    * Delay before the item is ready, in milliseconds, up to 100 years. A negative one means now.
    * Default: 0.
@@ -32,7 +32,7 @@ export interface ItemOptions {
    * item with a group, and if that consumer has started to dispatch since the item was written. The
    * item may then be early or late by the difference between two clocks.
    */
-  readonly delayMs?: number
+  readonly delayMs?: number | undefined
   /**
    * The id of the item, by which the queue drops duplicates. It has at most 256 bytes, and no `/`.
    * Default: a new unique id.
@@ -42,7 +42,7 @@ export interface ItemOptions {
    * group. A letter's age is measured on the wall clocks of its consumer and this producer.
    * Cancelling, removing or purging an item frees its id.
    */
-  readonly id?: string
+  readonly id?: string | undefined
   /**
    * Items of one group run one at a time and in order, also through delays, retries and crashes.
    * Groups take turns. Any text of 1 to 1024 bytes. Default: none.

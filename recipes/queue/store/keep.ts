@@ -8,9 +8,9 @@ export interface KeepRule {
    * How many to keep, from 0 to 100,000. Up to a tenth more may exist. Default: 100,000 finished
    * items, and any number of dead letters.
    */
-  readonly count?: number
+  readonly count?: number | undefined
   /** How long to keep each, in milliseconds. Default: no limit. */
-  readonly ageMs?: number
+  readonly ageMs?: number | undefined
 }
 
 /**
@@ -22,9 +22,9 @@ export interface KeepRule {
  */
 export interface KeepOptions {
   /** Acknowledged and cancelled items, for `get` and `result`. Default: none. */
-  readonly done?: KeepRule
+  readonly done?: KeepRule | undefined
   /** Dead letters. One that holds its group always stays. Default: all. */
-  readonly dead?: KeepRule
+  readonly dead?: KeepRule | undefined
 }
 
 /** Upper bound on {@link KeepRule.count}. */

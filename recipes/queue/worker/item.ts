@@ -103,7 +103,7 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
    * @throws {NotHeldError} if the item has already been acknowledged or returned.
    */
   async ack(
-    options: { readonly also?: readonly Op[]; readonly result?: unknown } = {},
+    options: { readonly also?: readonly Op[] | undefined; readonly result?: unknown } = {},
   ): Promise<void> {
     checkOptionNames(options, ACK_NAMES)
     const { also = [] } = options

@@ -18,9 +18,9 @@ import { hostPort } from '../instance.js'
 /** Options for {@link httpCheck}. */
 export interface HttpCheckOptions {
   /** Path to request. Default: `/`. */
-  readonly path?: string
+  readonly path?: string | undefined
   /** Whether a response status is healthy. Default: 200 to 399. */
-  readonly isHealthy?: (status: number) => boolean
+  readonly isHealthy?: ((status: number) => boolean) | undefined
 }
 
 const OPTION_NAMES: Known<keyof HttpCheckOptions> = { path: true, isHealthy: true }

@@ -14,9 +14,9 @@ export type LogFormat = (typeof LOG_FORMATS)[number]
 /** Options for {@link createLog}. */
 export interface LogOptions {
   /** Default `json`. */
-  readonly format?: LogFormat
+  readonly format?: LogFormat | undefined
   /** `stderr`, `stdout` or paths of files to append to. Default `stderr`. */
-  readonly outputs?: readonly string[]
+  readonly outputs?: readonly string[] | undefined
   /** Rotation of the outputs that are files. Default: none. */
   readonly rotation?: LogRotation | undefined
 }

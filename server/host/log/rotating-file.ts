@@ -24,13 +24,13 @@ export interface LogRotation {
   /** Maximum size of a file in bytes. A longer line gets a file of its own. */
   readonly fileBytesMax: number
   /** Number of backups to keep. Default: all. */
-  readonly backupsMax?: number
+  readonly backupsMax?: number | undefined
   /** Age in milliseconds beyond which the next start or rotation removes a backup. Default: none. */
-  readonly backupAgeMsMax?: number
+  readonly backupAgeMsMax?: number | undefined
   /** Whether the names of backups contain the local time instead of UTC. Default false. */
-  readonly localTime?: boolean
+  readonly localTime?: boolean | undefined
   /** Whether to compress backups with gzip. Default false. */
-  readonly compress?: boolean
+  readonly compress?: boolean | undefined
 }
 
 const FILE_MODE = 0o600

@@ -14,7 +14,7 @@ export interface ServerCertificate {
   /** The private key of `cert`. */
   readonly key: string | Uint8Array
   /** Authorities of client certificates. Default: those that Node trusts. */
-  readonly clientCa?: string | Uint8Array
+  readonly clientCa?: string | Uint8Array | undefined
 }
 
 /** TLS settings of a listener. */
@@ -28,25 +28,24 @@ export interface ListenTlsOptions {
    * Whether clients must present a certificate of an authority that the server trusts. Default:
    * whether `clientCa` is set.
    */
-  readonly requireClientCertificate?: boolean
+  readonly requireClientCertificate?: boolean | undefined
   /**
    * Checks a required certificate after its authority and dates have been verified. Resolves with
    * the `commonName` of the connection's calls. If it rejects, the connection is closed.
    */
-  readonly verifyClient?: (
-    certificate: VerifiedCertificate,
-    socket: TLSSocket,
-  ) => Promise<string | undefined>
+  readonly verifyClient?:
+    | ((certificate: VerifiedCertificate, socket: TLSSocket) => Promise<string | undefined>)
+    | undefined
 }
 
 /** Limits for each HTTP/2 connection. */
 export interface ConnectionLimits {
   /** Maximum number of open calls. Default and maximum 10,000. */
-  readonly maxConcurrentStreams?: number
+  readonly maxConcurrentStreams?: number | undefined
   /** Milliseconds between pings to a silent client; 0 for no pings. Default 20,000. */
-  readonly grpcKeepaliveIntervalMs?: number
+  readonly grpcKeepaliveIntervalMs?: number | undefined
   /** Milliseconds that a client has to answer a ping; 0 for no pings. Default 20,000. */
-  readonly grpcKeepaliveTimeoutMs?: number
+  readonly grpcKeepaliveTimeoutMs?: number | undefined
 }
 
 /** Options for {@link Listener.listen}. */
@@ -59,7 +58,7 @@ export interface ListenOptions {
   /** Required for a URL with TLS, and ignored for others. */
   readonly tls?: ListenTlsOptions | undefined
   /** Whether a URL with TLS also serves clients without it. Default false. */
-  readonly allowsPlainText?: boolean
+  readonly allowsPlainText?: boolean | undefined
   /**
    * Maximum size of a request in bytes. Larger ones fail with RESOURCE_EXHAUSTED before they are
    * read.
@@ -69,19 +68,21 @@ export interface ListenOptions {
    * Number of file descriptors to keep free for other purposes. Connections are rejected while
    * fewer are free. Default 0.
    */
-  readonly filesKept?: number
+  readonly filesKept?: number | undefined
   /** Maximum number of connections. Further ones are refused. Default 10,000. */
-  readonly connectionsMax?: number
+  readonly connectionsMax?: number | undefined
   /**
    * Counts the memory of a new connection, which `close` can end. Returns the error for its first call if the
    * connection is refused, and otherwise a function to call when it has closed.
    */
-  readonly holdConnection?: (peer: string, close: () => void) => RpcError | (() => void)
-  readonly limits?: ConnectionLimits
+  readonly holdConnection?:
+    | ((peer: string, close: () => void) => RpcError | (() => void))
+    | undefined
+  readonly limits?: ConnectionLimits | undefined
   /** Handles requests other than gRPC calls: HTTP/1, and HTTP/2 with TLS. Default: rejects them. */
   readonly http?: HttpHandler | undefined
   /** Whether other processes may listen on the same port, if Node.js supports it. Default false. */
-  readonly reusePort?: boolean
+  readonly reusePort?: boolean | undefined
 }
 
 /** An open listener. */
