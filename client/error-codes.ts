@@ -147,11 +147,10 @@ export const ADVICE = {
     'The cluster has no leader. A majority of its members must be running and connected.',
   tls: 'The TLS handshake failed. Check the scheme of the endpoint, the host name and the certificates.',
   /**
-   * The cluster or a registered service could not serve the call, or the cluster did not respond
-   * within the `waitMs` of a lock. Check the endpoints and the health of the cluster or service.
+   * The cluster or a registered service could not serve the call within its time limit. Check the
+   * endpoints and the health of the cluster or service.
    *
-   * The same holds for a wait for a permit, a leadership or a worker id. A server fails with this
-   * code if it cannot reach the cluster that it is to join.
+   * A server fails with this code if it cannot reach the cluster that it is to join.
    */
   unavailable: 'No member responded. Check the endpoints and the health of the cluster.',
   /**

@@ -5,7 +5,7 @@ import type { Clock } from '../host/clock.js'
 import type { Random } from '../host/random.js'
 import type { CallOptions, Channel, ChannelOptions, Transport } from '../host/transport.js'
 import type { Init } from '../wire/codec.js'
-import { findEtcdErrorName, isTokenRefusal } from '../wire/etcd-errors.js'
+import { findEtcdErrorName, isPasswordRefusal, isTokenRefusal } from '../wire/etcd-errors.js'
 import type { Method, MethodKind } from '../wire/method.js'
 import { Auth } from '../wire/methods.js'
 import { RpcError, Status } from '../wire/status.js'
@@ -137,7 +137,7 @@ export class AuthorizedChannel implements Channel {
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
       const name = findEtcdErrorName(error.details)
-      if (name === 'authFailed') tokens.recordRefusal(error, clock.now(), random)
+      if (isPasswordRefusal(error)) tokens.recordRefusal(error, clock.now(), random)
       if (name !== 'authNotEnabled') throw toNeverSentError(error)
       return tokens.setCurrent(undefined)
     } finally {

@@ -244,14 +244,12 @@ export class Connection {
     return ConclaveError.from(this.explainFailure(failure, 'read'))
   }
 
-  /**
-   * Creates the error for a wait that has timed out. If no endpoint responds, the error says why.
-   */
+  /** Creates the error for a wait that has timed out: `unavailable` if no endpoint responds. */
   createTimeoutError(): ConclaveError {
     const cause = this.error
     if (cause === undefined) return createError('deadline-exceeded')
     const message = `No response arrived in time. ${cause.message}`
-    return new ConclaveError('deadline-exceeded', message, { cause })
+    return new ConclaveError('unavailable', message, { cause, timeoutReason: 'unavailable' })
   }
 
   /**

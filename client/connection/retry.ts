@@ -2,7 +2,7 @@
 
 import type { BackoffBounds } from '../backoff.js'
 import type { Intent } from '../errors.js'
-import { findEtcdErrorName, resolveStatus } from '../wire/etcd-errors.js'
+import { findEtcdErrorName, isPasswordRefusal, resolveStatus } from '../wire/etcd-errors.js'
 import { type RpcError, Status } from '../wire/status.js'
 
 /**
@@ -43,7 +43,7 @@ export function isPermanentFailure(error: RpcError): boolean {
     status === Status.UNIMPLEMENTED ||
     status === Status.PERMISSION_DENIED ||
     status === Status.UNAUTHENTICATED ||
-    name === 'authFailed' ||
+    isPasswordRefusal(error) ||
     // A client with credentials changes the status to UNAVAILABLE: its next stream has a token.
     (name === 'userEmpty' && status !== Status.UNAVAILABLE)
   )

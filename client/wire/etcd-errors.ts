@@ -226,6 +226,11 @@ export const noPasswordUser = new EtcdStatus(
   'auth: authentication failed, password was given for no password user',
 )
 
+/** Whether a login was rejected because the password is wrong, or the user has none. */
+export function isPasswordRefusal({ details }: RpcError): boolean {
+  return details === noPasswordUser.text || findEtcdErrorName(details) === 'authFailed'
+}
+
 /**
  * Errors for a missing or outdated token. `userEmpty` is the response to a call without a token.
  */

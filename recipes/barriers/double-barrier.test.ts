@@ -300,7 +300,7 @@ describe('after a network fault', () => {
     const [a, b] = await createParticipants(2)
     const first = await startEntering(a!, { waitMs: 1_000 })
     sim.cut(a!.worker)
-    expect(await sim.failure(first.done)).toMatchObject({ code: 'deadline-exceeded' })
+    expect(await sim.failure(first.done)).toMatchObject({ code: 'unavailable' })
     sim.heal()
     await sim.run(2_000)
     expect(await sim.settle(b!.barrier.participants())).toHaveLength(0)

@@ -131,7 +131,7 @@ describe('a latch', () => {
     const { worker, latch } = createWorker('a')
     sim.cut(worker)
     for (const call of [latch.wait({ waitMs: 500 }), latch.countDown({ timeoutMs: 500 })])
-      expect(await sim.failure(call)).toMatchObject({ code: 'deadline-exceeded' })
+      expect(await sim.failure(call)).toMatchObject({ code: 'unavailable' })
     const controller = new AbortController()
     const counting = latch.countDown({ signal: controller.signal })
     await sim.run(500)

@@ -73,10 +73,10 @@ test('a call ends with its own limit or signal, and otherwise after outageMsMax'
     await sim.run(ms)
     expect(ended.splice(0)).toEqual([outcome, outcome])
   }
-  await expectAfter(1_100, 'deadline-exceeded')
+  await expectAfter(1_100, 'unavailable')
   controller.abort()
   await expectAfter(38_000, 'cancelled')
-  await expectAfter(2_000, 'deadline-exceeded')
+  await expectAfter(2_000, 'unavailable')
   sim.heal()
   await expectAfter(20_000, 'stored')
   expect(await sim.settle(app.queue('q').length())).toBe(1)

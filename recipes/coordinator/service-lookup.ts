@@ -134,7 +134,9 @@ export function createUnreachableError(
   cause: unknown,
   outcomeUnknown = false,
 ): ConclaveError {
-  const reason = hasCode(cause, 'deadline-exceeded')
+  const isTimeout =
+    hasCode(cause, 'deadline-exceeded') || (hasCode(cause, 'unavailable') && cause.timeoutReason)
+  const reason = isTimeout
     ? 'the cluster did not respond. Check the endpoints and the cluster.'
     : `${lack}. List the instances with \`conclave services\`.`
   const message = `Could not reach the service '${name}' within ${waitMs} ms: ${reason}`

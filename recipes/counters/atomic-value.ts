@@ -155,6 +155,8 @@ export class AtomicValue {
   ): Promise<AtomicValueChange> {
     const access = FairAccess.of(this.client, this.linePrefix)
     const read = () => this.read({ signal: waiting.signal })
+    // In an outage a read goes first, so that a call which times out is known to have changed nothing.
+    if (this.client.connectionError !== undefined) this.#lastState = undefined
     let isFresh = this.#lastState === undefined
     let before = this.#lastState ?? (await read())
     try {

@@ -106,7 +106,7 @@ describe('misuse and failures', () => {
     const sequence = new Sequence(worker.client, 's')
     sim.cut(worker)
     const error = await sim.failure(sequence.next(1, { timeoutMs: 3_000 }))
-    expect(error.code).toBe('deadline-exceeded')
+    expect(error.code).toBe('unavailable')
     const later = sequence.next(1, { timeoutMs: Number.POSITIVE_INFINITY })
     await sim.run(5_000)
     sim.heal()

@@ -135,7 +135,7 @@ describe('a claim', () => {
     sim.cut(a!.worker)
     const beganAtMs = sim.now
     const error = await sim.failure(a!.coordinator.shouldRun(SLOT, TTL_MS))
-    expect(error.code).toBe('deadline-exceeded')
+    expect(error.code).toBe('unavailable')
     expect(sim.now - beganAtMs).toBeLessThanOrEqual(5_500)
     expect(await claim(b!)).toBe(true)
     sim.heal()

@@ -59,7 +59,7 @@ describe('if the cluster does not respond, the message and the cause say so', ()
     const isAcquisition = /\.(acquire|campaign)$/.test(name)
     if (isAcquisition) expect(error.code).toBe('unavailable')
     expect(isAcquisition ? error.cause : error).toMatchObject({
-      code: expect.stringMatching(/deadline-exceeded|outcome-unknown/),
+      code: expect.stringMatching(/unavailable|outcome-unknown/),
       cause: { code: expect.stringMatching(/unavailable|deadline-exceeded/) },
     })
     const timeout = error.code === 'outcome-unknown' ? error.cause : error
@@ -235,7 +235,7 @@ test.each<[string, (client: Client) => Promise<unknown>]>([
   const worker = sim.worker('a')
   sim.cut(worker)
   const error = await sim.failure(call(worker.client))
-  expect(error).toMatchObject({ code: 'deadline-exceeded', timeoutReason: 'unavailable' })
+  expect(error).toMatchObject({ code: 'unavailable', timeoutReason: 'unavailable' })
   expect(error.message).toContain(`after ${worker.client.timeoutMs} ms`)
 })
 

@@ -113,7 +113,7 @@ test('a call that gets no response fails in time, and takes its token at most on
   sim.cut(a!)
   const startMs = sim.now
   expect(await sim.failure(limiter.take({ timeoutMs: 500 }))).toMatchObject({
-    code: 'deadline-exceeded',
+    code: 'unavailable',
     timeoutReason: 'unavailable',
   })
   expect(sim.now - startMs).toBeLessThan(600)

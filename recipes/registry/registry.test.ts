@@ -178,7 +178,7 @@ describe('registering', () => {
     sim.cut(worker)
     const given = { name: 'orders', address: '10.0.0.7', port: 8080 }
     const failure = await sim.failure(registry.register(given, { timeoutMs: 3_000 }))
-    expect(failure.code).toBe('deadline-exceeded')
+    expect(failure.code).toBe('unavailable')
     const patient = registry.register(given)
     sim.heal()
     const registration = await sim.settle(patient)
@@ -192,7 +192,7 @@ describe('registering', () => {
     const given = { name: 'orders', id: 'b', address: '10.0.0.7', port: 8080 }
     const beganMs = sim.now
     const failure = await sim.failure(registry.register(given, { timeoutMs: 1_000 }))
-    expect(failure.code).toBe('deadline-exceeded')
+    expect(failure.code).toBe('unavailable')
     expect(sim.now - beganMs).toBeLessThanOrEqual(2_500)
     const again = registry.register(given)
     sim.heal()
@@ -553,7 +553,7 @@ describe('a view', () => {
   test('stops waiting when aborted', async () => {
     sim.cut(watcher)
     const service = new Registry(watcher.client, 'services').service('orders')
-    expect((await sim.failure(service.ready({ timeoutMs: 500 }))).code).toBe('deadline-exceeded')
+    expect((await sim.failure(service.ready({ timeoutMs: 500 }))).code).toBe('unavailable')
     const aborted = service.ready({ signal: AbortSignal.abort() })
     expect((await sim.failure(aborted)).code).toBe('cancelled')
     service.close()

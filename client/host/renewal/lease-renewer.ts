@@ -11,7 +11,7 @@
  *    late deletion therefore never hits a key that the loop creates afterwards.
  */
 
-import { findEtcdErrorName, isTokenRefusal } from '../../wire/etcd-errors.js'
+import { findEtcdErrorName, isPasswordRefusal, isTokenRefusal } from '../../wire/etcd-errors.js'
 import { RpcError, Status } from '../../wire/status.js'
 import type { Clock, Timer } from '../clock.js'
 import type {
@@ -217,7 +217,7 @@ export class LeaseRenewer implements Renewer {
       this.#token = await connection.authenticate(credentials.username, credentials.password)
     } catch (error) {
       const name = error instanceof RpcError && findEtcdErrorName(error.details)
-      this.#isLoginRefused = name === 'authFailed'
+      this.#isLoginRefused = error instanceof RpcError && isPasswordRefusal(error)
       if (name !== 'authNotEnabled') return false
       this.#token = undefined
     }

@@ -124,9 +124,7 @@ describe('a request to a service', () => {
     const silent = connect({ endpoints: [`http://127.0.0.1:${closedPort}`] })
     cleanups.push(() => silent.close())
     const elsewhere = new Registry(silent, 'services')
-    expect(await ask(registryDispatcher(elsewhere, { readyTimeoutMs: 200 }))).toBe(
-      'deadline-exceeded',
-    )
+    expect(await ask(registryDispatcher(elsewhere, { readyTimeoutMs: 200 }))).toBe('unavailable')
     await elsewhere.close()
   })
 

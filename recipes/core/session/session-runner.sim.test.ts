@@ -139,7 +139,7 @@ test('a timeout during an outage has the reason for the outage as its cause', as
   expect(error).toBeInstanceOf(ConclaveError)
   expect(error.code).toBe('unavailable')
   expect(error.cause).toMatchObject({
-    code: 'deadline-exceeded',
+    code: 'unavailable',
     cause: { code: expect.stringMatching(/unavailable|outcome-unknown/) },
   })
 })

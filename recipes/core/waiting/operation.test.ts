@@ -47,7 +47,7 @@ test.each<[string, (client: Worker['client'], wait: WaitOptions) => Promise<unkn
   sim.cut(worker)
   const error = await sim.failure(call(worker.client, { timeoutMs: 3_000 }))
   expect(error).toMatchObject({
-    code: 'deadline-exceeded',
+    code: 'unavailable',
     message: expect.stringMatching(/^Timed out .*: the cluster did not respond/),
     cause: expect.any(Error),
   })

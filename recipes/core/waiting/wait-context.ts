@@ -35,8 +35,8 @@ export interface WaitOptions {
    */
   readonly signal?: AbortSignal | undefined
   /**
-   * How long the cluster has to complete the call, in milliseconds. Fails with `deadline-exceeded`,
-   * whose `timeoutReason` is `busy` or `unavailable`. Default: the client's `timeoutMs`, or no limit
+   * How long the cluster has to complete the call, in milliseconds. Fails with `unavailable` if no
+   * member can be reached, and otherwise with `deadline-exceeded`. Default: the client's `timeoutMs`, or no limit
    * for `stm` and for calls such as `start` that wait for background work. A blocked event loop
    * extends the limit, so that the client can read what has arrived.
    */

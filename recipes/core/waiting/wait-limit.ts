@@ -15,8 +15,8 @@ export interface WaitLimitOptions extends Pick<WaitOptions, 'signal'> {
    * ready, and otherwise fails. The cluster gets at least 2 s to respond. Default: no limit.
    *
    * A call for a lock, permit, leadership or worker id then fails with `busy`, or with `unavailable`
-   * if the cluster did not respond. Other calls fail with `deadline-exceeded`, and have one of these
-   * two words as their `timeoutReason`.
+   * if the cluster did not respond. Other calls fail with `unavailable` if no member can be reached,
+   * and otherwise with `deadline-exceeded`.
    *
    * The call can take longer than this. It needs up to 1 s to leave the queue and read the holder,
    * and with a limit below 2 s, the cluster has 2 s for each step. A blocked event loop also

@@ -2,6 +2,7 @@
 
 import {
   ConclaveError,
+  type ErrorCode,
   type Holder,
   type Keyspace,
   type RequestOptions,
@@ -34,7 +35,7 @@ const OUTAGE_MS = 1_000
 export function createTimeoutError(client: Keyspace, wait: TimedOutWait): ConclaveError {
   const { message, elapsedMs, obstacle, abortReason } = wait
   if (isError(obstacle))
-    return new ConclaveError('deadline-exceeded', `${message}: ${obstacle.message}`, {
+    return new ConclaveError(chooseCode(client, wait), `${message}: ${obstacle.message}`, {
       cause: obstacle,
       timeoutReason: hasCode(obstacle, 'taken') ? 'busy' : 'unavailable',
     })
@@ -45,6 +46,11 @@ export function createTimeoutError(client: Keyspace, wait: TimedOutWait): Concla
   // The caller's signal may have had no time left.
   const advice = `The call had waited ${Math.round(elapsedMs)} ms. Give the signal more time.`
   return new ConclaveError('deadline-exceeded', `${message}. ${advice}`, { cause: abortReason })
+}
+
+/** As with a request of the client, a time limit that passes in an outage gives `unavailable`. */
+function chooseCode({ connectionError }: Keyspace, { abortReason }: TimedOutWait): ErrorCode {
+  return connectionError && abortReason === undefined ? 'unavailable' : 'deadline-exceeded'
 }
 
 /** Whether the caller's signal has timed out, although neither the cluster nor others were to blame. */
@@ -86,7 +92,7 @@ export function describeHolder(heldBy: Holder | undefined): string {
 function createUnavailableError(client: Keyspace, wait: TimedOutWait, outage: unknown) {
   const text = client.connectionError?.etcd?.text
   const message = `${wait.message}: the cluster did not respond${text ? ` (${text})` : ''}.`
-  return new ConclaveError('deadline-exceeded', message, {
+  return new ConclaveError(chooseCode(client, wait), message, {
     cause: outage ?? wait.abortReason,
     timeoutReason: 'unavailable',
   })

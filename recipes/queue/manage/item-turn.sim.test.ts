@@ -48,6 +48,6 @@ test('a process that is cut off in line times out, and the others go on', async 
   const hasJoined = ({ worker }: QueueUser) => worker.calls.has('Watch')
   await sim.until('a line', () => users.some(hasJoined))
   sim.cut(users.find(hasJoined)!.worker)
-  expect((await sim.settle(Promise.all(calls))).filter(Boolean)).toEqual(['deadline-exceeded'])
+  expect((await sim.settle(Promise.all(calls))).filter(Boolean)).toEqual(['unavailable'])
   expect(await listLine()).toEqual([])
 })
