@@ -17,6 +17,8 @@ export const ExitCode = {
   INTERRUPTED: 5,
   /** etcdctl reports every failure to save a snapshot as an interruption, even a wrong endpoint. */
   SNAPSHOT_NOT_SAVED: 5,
+  /** `lock --wait` found the lock held. Not from etcdctl: `EX_TEMPFAIL` of sysexits.h. */
+  LOCK_BUSY: 75,
   BAD_ARGUMENTS: 128,
 } as const
 

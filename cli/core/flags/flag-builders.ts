@@ -24,11 +24,14 @@ export function countFlag(
 
 /** Creates a flag for a duration such as `5s`. Its value is in milliseconds. */
 export function durationFlag(name: string, text: string, initial = '0s'): Option {
-  return valueFlag(name, 'time', text, initial, (value) => {
-    const ms = parseDurationMs(value)
-    if (ms < 0) throw new GoSyntaxError('must not be negative')
-    return ms
-  })
+  return valueFlag(name, 'time', text, initial, parseLengthMs)
+}
+
+/** Parses a duration that must not be negative. */
+export function parseLengthMs(text: string): number {
+  const ms = parseDurationMs(text)
+  if (ms < 0) throw new GoSyntaxError('must not be negative')
+  return ms
 }
 
 /** Creates a flag for one of several words. The first is the default. */

@@ -6,7 +6,7 @@ import { CLUSTER_VERSION, CONCLAVE_VERSION } from '../../../server/config/versio
 import type { Action, Runner } from '../../core/cli-context.js'
 import { ExitCode } from '../../core/cli-error.js'
 import { AT_FLAG_HELP } from '../../core/flags/at-flag.js'
-import { createLockTimeout } from '../../core/flags/flag-builders.js'
+import { createLockTimeout, parseLengthMs } from '../../core/flags/flag-builders.js'
 import { createFlagParser, createSwitch } from '../../core/flags/flag-values.js'
 import { authDisable, authEnable, authStatus } from './auth.js'
 import { addDelFlags, del } from './del.js'
@@ -56,6 +56,11 @@ export function addClientCommands(program: Command, run: Runner): void {
     'Hold a lock until interrupted, or while a command runs',
   )
     .option('--ttl <seconds>', 'Lease TTL in seconds', createFlagParser('ttl', parseCount))
+    .option(
+      '--wait <time>',
+      `Exit with ${ExitCode.LOCK_BUSY} if the lock is still held after this time; 0 tries once (default: no limit)`,
+      createFlagParser('wait', parseLengthMs),
+    )
     .action(run(loadOnRun(async () => (await import('./lock.js')).lock)))
   add(
     program,

@@ -1,7 +1,8 @@
 /** `conclave lock`: holds a lock until it is interrupted, or while a command runs. */
 
+import type { ConclaveError } from '../../../client/errors.js'
 import { KV } from '../../../client/wire/methods.js'
-import { type Lock, Mutex, Session } from '../../../recipes/internal.js'
+import { describeHolder, hasCode, type Lock, Mutex, Session } from '../../../recipes/internal.js'
 import type { Action, CliContext } from '../../core/cli-context.js'
 import { badArguments, CliError, ExitCode } from '../../core/cli-error.js'
 import { createInterruptSignal, waitForAnyAbort } from '../../core/interruption.js'
@@ -10,6 +11,13 @@ import { runLockedCommand } from './locked-command.js'
 /** TTL that etcdctl uses when `--ttl` is 0 or negative, in seconds. */
 export const TTL_SECONDS_DEFAULT = 60
 
+interface LockFlags {
+  /** In seconds. */
+  readonly ttl?: number
+  /** In milliseconds. Default: no limit. */
+  readonly wait?: number
+}
+
 /**
  * Runs `lock`. Uses the same keys as etcdctl, so that a lock held by one tool also excludes the
  * other.
@@ -17,7 +25,7 @@ export const TTL_SECONDS_DEFAULT = 60
  * A command gets the lock's key in ETCD_LOCK_KEY and the fencing token in ETCD_LOCK_REV. `lock`
  * exits with the command's exit code. {@link runLockedCommand} says which signals the command gets.
  */
-export const lock: Action<{ readonly ttl?: number }> = async (context, args, { ttl = 10 }) => {
+export const lock: Action<LockFlags> = async (context, args, { ttl = 10, wait }) => {
   const [name, ...command] = args
   if (name === undefined)
     throw badArguments('lock takes a lock name argument and an optional command to execute')
@@ -30,7 +38,11 @@ export const lock: Action<{ readonly ttl?: number }> = async (context, args, { t
   })
   session.isQuiet = true
   try {
-    const held = await new Mutex(session, name).acquire({ signal: interrupted })
+    const held = await new Mutex(session, name)
+      .acquire({ signal: interrupted, waitMs: wait })
+      .catch((error) => {
+        throw hasCode(error, 'busy') ? createBusyError(name, error) : error
+      })
     if (command.length > 0) return await runCommandWithLock(held, command)
     const request = { key: Buffer.from(held.key) }
     const response = await context.client.rpc(KV.range, request, { intent: 'read' })
@@ -53,6 +65,11 @@ async function runCommandWithLock(held: Lock, command: readonly string[]): Promi
   if (held.signal.aborted) throw createExpiredError()
   if (code !== 0) throw new CliError(code, `exit status ${code}`)
   return ExitCode.SUCCESS
+}
+
+function createBusyError(name: string, { heldBy }: ConclaveError): CliError {
+  const message = `The lock '${name}' did not become free within --wait.${describeHolder(heldBy)}`
+  return new CliError(ExitCode.LOCK_BUSY, message)
 }
 
 function createExpiredError(): CliError {
