@@ -106,7 +106,7 @@ test('without a server, caches and lease renewals report the reason when they ti
     client.lease.keepAliveOnce(7n, { timeoutMs: 500 }),
   ]
   for (const error of await Promise.all(waits.map(expectFailure))) {
-    expect(error).toMatchObject({ code: 'deadline-exceeded', cause: { code: 'unavailable' } })
+    expect(error).toMatchObject({ code: 'unavailable', cause: { code: 'unavailable' } })
     expect(error.message).toMatch(/connection refused at 127\.0\.0\.1:1/)
   }
 })

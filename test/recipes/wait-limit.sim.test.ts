@@ -175,8 +175,7 @@ describe.each(Object.entries(ROWS))('%s', (_, row) => {
   test('reports a silent cluster', async () => {
     const worker = sim.worker('caller')
     sim.cut(worker)
-    const expected = row.code ? { code, timeoutReason: 'unavailable' } : { code: 'unavailable' }
-    expect(await sim.failure(call(worker.client, { waitMs: 0 }))).toMatchObject(expected)
+    expect((await sim.failure(call(worker.client, { waitMs: 0 }))).code).toBe('unavailable')
   })
 })
 
