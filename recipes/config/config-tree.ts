@@ -104,20 +104,19 @@ export class ConfigTree<T> extends LastValidValue<T> {
   }
 
   /**
-   * Writes one value, unless another client has changed it since this process read it. Waits until
-   * this process has read the new value. Does not check the schema: if the write makes the tree
-   * invalid, `invalid` is emitted.
+   * Writes one value, unless another client has changed it since this process read it. Waits for
+   * the first read, and until this process has read the new value. Does not check the schema: if the
+   * write makes the tree invalid, `invalid` is emitted.
    *
    * @param path path below the prefix, such as `db/host`.
    * @returns the revision of the write.
-   * @throws {ConclaveError} `conflict`; `invalid-argument`; `failed-precondition`: the
-   *   configuration is not {@link ready}. Other errors are those of `kv.put()`.
+   * @throws {ConclaveError} `conflict`; `invalid-argument`. Other errors are those of `kv.put()`.
    */
   async set(path: string, value: unknown, options: RequestOptions = {}): Promise<number> {
     checkPath(path)
     const key = `${this.prefix}/${path}`
-    const modRevision = this.storedKeys.get(key)?.modRevision ?? 0
     const bytes = checkDecodable(this.#codec, encodeValue(this.#codec, value), key)
+    const modRevision = await this.findModRevision(key, options)
     const revision = await guardedPut(this.client, key, bytes, modRevision, options)
     await this.reached(revision)
     return revision

@@ -299,3 +299,28 @@ test('update() waits for the first read, and does not change the default instead
   await sim.settle(number.update((n) => n + 1))
   expect(number.get()).toBe(6)
 })
+
+describe('set before ready()', () => {
+  test('writes a new key, replaces a stored one, and repairs an invalid one', async () => {
+    for (const stored of [undefined, '{"perSecond":1}', 'not JSON']) {
+      const key = `early/${stored?.length}`
+      if (stored) await sim.settle(operator.client.kv.put(key, stored))
+      const limits = new Config<Limits>(worker.client, key).on('invalid', () => {})
+      await sim.settle(limits.set({ perSecond: 2 }))
+      expect(limits.get()).toEqual({ perSecond: 2 })
+    }
+  })
+
+  test('works on a tree', async () => {
+    await sim.settle(operator.client.kv.put('early/a', '1'))
+    const tree = new ConfigTree(worker.client, 'early')
+    await sim.settle(tree.set('a', 2))
+    expect(tree.get()).toEqual({ a: 2 })
+  })
+
+  test('fails at its time limit while the cluster is down', async () => {
+    sim.cut(worker)
+    const call = new Config(worker.client, 'early').set(1, { timeoutMs: 500 })
+    expect(await sim.failure(call)).toMatchObject({ transient: true })
+  })
+})

@@ -124,17 +124,16 @@ export class Config<T> extends LastValidValue<T> {
   }
 
   /**
-   * Writes the value, unless another client has changed it since this process read it. Waits until
-   * {@link get} returns this value or a newer one.
+   * Writes the value, unless another client has changed it since this process read it. Waits for
+   * the first read, and until {@link get} returns this value or a newer one.
    *
    * @returns the revision of the write.
    * @throws {ConclaveError} `conflict`; `invalid-value`: the schema rejects the value, which is not
-   *   sent; `failed-precondition`: the configuration is not {@link ready}. Other errors are those
-   *   of `kv.put()`.
+   *   sent. Other errors are those of `kv.put()`.
    */
   async set(value: T, options: RequestOptions = {}): Promise<number> {
-    const modRevision = this.storedKeys.get(this.key)?.modRevision ?? 0
-    return this.#put(encodeValue(this.#codec, value), modRevision, options)
+    const encoded = encodeValue(this.#codec, value)
+    return this.#put(encoded, await this.findModRevision(this.key, options), options)
   }
 
   /**

@@ -8,8 +8,10 @@ import {
   type Keyspace,
   type Range,
   type Reconnected,
+  type RequestOptions,
 } from '../../client/index.js'
 import {
+  checkOptionNames,
   invalidArgument,
   type Known,
   type Listener,
@@ -26,6 +28,8 @@ import {
 import { PendingWork } from '../core/pending/pending-work.js'
 import { Problems } from '../core/problems.js'
 import { BackOff } from '../core/retry/back-off.js'
+import { REQUEST_NAMES } from '../core/session/options.js'
+import { withClientTimeout } from '../core/waiting/wait-context.js'
 
 /** Events that a configuration emits. */
 export interface ConfigEvents<T> {
@@ -218,6 +222,14 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   off<K extends keyof ConfigEvents<T>>(name: K, listener: Listener<ConfigEvents<T>[K]>): this {
     this.#events.off(name, listener)
     return this
+  }
+
+  /** @internal Returns the revision at which this process has read a key, once it has; 0 if missing. */
+  protected async findModRevision(key: string, options: RequestOptions): Promise<number> {
+    checkOptionNames(options, REQUEST_NAMES)
+    const [keys, { signal, timeoutMs }] = [this.storedKeys, options]
+    if (!this.#isLoaded) await keys.ready(withClientTimeout(this.client, { signal, timeoutMs }))
+    return keys.get(key)?.modRevision ?? 0
   }
 
   /** Waits until this revision has been read. */
