@@ -3,6 +3,7 @@
 import { describeValue } from '../../client/internal.js'
 import { Config, type ConfigOptions } from '../config/config.js'
 import type { Owner } from '../core/owner.js'
+import { getRecent } from '../core/recent.js'
 import { Topic, type TopicOptions } from '../pubsub/pubsub.js'
 import type { QueueOptions } from '../queue/options.js'
 import { Queue } from '../queue/queue.js'
@@ -26,8 +27,10 @@ export class NamedRecipes {
 
   /** Each call brings its rate, which may change with a customer's plan. */
   getLimiter(path: string, options: RateLimiterOptions): RateLimiter {
-    const { limit, intervalMs, burst, blockSize, waitersMax } = options
-    const terms = [limit, intervalMs, burst, blockSize, waitersMax].map((one) => describeValue(one))
+    const { limit, intervalMs, burst, blockSize, waitersMax, failOpen } = options
+    const terms = [limit, intervalMs, burst, blockSize, waitersMax, failOpen].map((one) =>
+      describeValue(one),
+    )
     const id = `${path}/${terms}`
     return getRecent(this.#recent, RECENT_MAX, id, () => {
       const limiter = new RateLimiter(this.#owner.client, path, options, this.#owner)
@@ -67,18 +70,4 @@ export class NamedRecipes {
     if (found?.options) checkSameOptions(`The ${noun} '${path}'`, found.options, options)
     return found?.recipe as T | undefined
   }
-}
-
-/** Returns an object from a map in which the least recently used one comes first. */
-function getRecent<T extends object>(
-  recent: Map<string, object>,
-  sizeMax: number,
-  id: string,
-  create: () => T,
-): T {
-  const object = (recent.get(id) as T | undefined) ?? create()
-  recent.delete(id)
-  recent.set(id, object)
-  if (recent.size > sizeMax) recent.delete(recent.keys().next().value!)
-  return object
 }

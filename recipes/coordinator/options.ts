@@ -192,6 +192,7 @@ export const LIMITER_NAMES: Known<keyof CoordinatorLimiterOptions> = {
   burst: true,
   blockSize: true,
   waitersMax: true,
+  failOpen: true,
 }
 
 export const CONFIG_NAMES: Known<keyof CoordinatorConfigOptions<unknown>> = {

@@ -48,6 +48,12 @@ export interface TokenCount extends RateLimit, BucketCount {
   readonly blockedUntilMs?: number | undefined
 }
 
+/** A count that was current at `atMs`, on the clock for delays. */
+export interface KnownCount {
+  readonly count: TokenCount
+  readonly atMs: number
+}
+
 /**
  * Value of the key, as JSON. Its own rate is that of the process that created it. Later processes
  * leave it unchanged.

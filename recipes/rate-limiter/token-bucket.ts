@@ -30,6 +30,7 @@ import {
   type AtomicValueState,
 } from '../counters/atomic-value.js'
 import { DirectWithdrawal } from './direct-withdrawal.js'
+import { FailOpen } from './fail-open.js'
 import {
   advanceCount,
   applyOverride,
@@ -40,6 +41,7 @@ import {
   createWithdrawal,
   hasOnlyRate,
   isSameRate,
+  type KnownCount,
   msPerToken,
   parseBucket,
   type Rate,
@@ -94,12 +96,6 @@ const rates = new DifferingOptions(
   'rate limiter',
   'Only a name of its own guarantees a limit in all processes. Give each limit its own name.',
 )
-
-/** A count that was current at `atMs`, on the clock for delays. */
-interface KnownCount {
-  readonly count: TokenCount
-  readonly atMs: number
-}
 
 const refusals = new RecentRefusals<{ known: KnownCount; rate: Rate }>()
 
@@ -211,6 +207,32 @@ export class TokenBucket {
   take(demand: Demand): Promise<void> {
     this.#recordUse()
     return TokenBucket.#batches.add(this.#client, this.#batchKey, { bucket: this, demand })
+  }
+
+  /** Returns the result of `ask`, or that of `answer` while the cluster is down or full. */
+  failOpen<T>(ask: () => Promise<T>, answer: () => T, signal?: AbortSignal): Promise<T> {
+    return FailOpen.of(this.#client).run(this.#value.key, ask, answer, signal)
+  }
+
+  /** Lets {@link failOpen} answer at once, until the cluster responds. */
+  reportOutage(error: unknown): void {
+    FailOpen.of(this.#client).reportFailure(this.#value.key, error)
+  }
+
+  /** Like {@link take}, from the count in this client's memory. That goes on from a later refusal. */
+  takeLocally(demand: Demand): Demand {
+    const client = this.#client
+    const slot = FailOpen.of(client).getSlot(`${this.#ownRate.intervalMs} ${this.#name}`)
+    const refusal = refusals.get(client, this.#batchKey)
+    this.rate = refusal?.rate ?? this.rate
+    if (refusal && refusal.known.atMs > (slot.known?.atMs ?? Number.NEGATIVE_INFINITY))
+      slot.known = refusal.known
+    const { rate } = this
+    const count = slot.known ? this.#advance(slot.known) : createCount(rate, client.clock.wall())
+    const { changes } = this.#plan(count, [demand], false)
+    slot.known = { count: { ...count, ...changes }, atMs: this.#nowMs }
+    this.#known = slot.known
+    return demand
   }
 
   /** Whether {@link takeDirectly} would probably succeed, and could not share a request with others. */
@@ -337,25 +359,31 @@ export class TokenBucket {
     return Boolean(this.rate.blockMs) && blockedUntilMs === undefined
   }
 
+  /** Answers the demands, and returns what that changes in the count. */
+  #plan(count: TokenCount, demands: readonly Demand[], hasLost: boolean) {
+    const { rate } = this
+    const take = distribute(countAvailable(count, rate), demands, rate, hasLost)
+    const isRefused = (demand: Demand) => demand.taken === 0 && !demand.isAbandoned()
+    const blockMs = this.#startsBlock(count) && demands.some(isRefused) ? rate.blockMs! : 0
+    if (blockMs > 0)
+      return { take, blockMs, changes: { log: undefined, blockedUntilMs: count.atMs + blockMs } }
+    if (take === 0) return { take, blockMs }
+    const changes = applyWithdrawal(createWithdrawal(rate, take, count.atMs), count)
+    return { take, blockMs, changes }
+  }
+
   #withdraw(demands: readonly Demand[]): Promise<AtomicValueChange> {
     const keepMs = demands.reduce((ms, demand) => Math.max(ms, demand.keepMs ?? 0), 0)
     let hasLost = false
     return updateExpiring(this.#value, this.#name, (state, findLease) => {
       const bucket = this.#refill(state)
       const count = this.#selectCount(bucket)
-      const { rate } = this
-      const take = distribute(countAvailable(count, rate), demands, rate, hasLost)
-      const isRefused = (demand: Demand) => demand.taken === 0 && !demand.isAbandoned()
-      const blockMs = this.#startsBlock(count) && demands.some(isRefused) ? rate.blockMs! : 0
+      const { take, blockMs, changes } = this.#plan(count, demands, hasLost)
       if (take === 0 && blockMs === 0) return undefined
       const lease = findLease(Math.max(keepMs, blockMs, this.#computeKeepMs(bucket)))
       if (lease === undefined) return undefined
       // Only a conflict leads to another call after this one, unless the key was assumed missing.
       hasLost ||= Number.isFinite(state.receivedAtMs)
-      const changes =
-        blockMs > 0
-          ? { log: undefined, blockedUntilMs: count.atMs + blockMs }
-          : applyWithdrawal(createWithdrawal(rate, take, count.atMs), count)
       // The leader can only apply a withdrawal to the bucket's own count.
       const isRelative = count === bucket && blockMs === 0
       return {
@@ -461,6 +489,11 @@ export class TokenBucket {
     if (count === bucket) return changed
     return { ...bucket, windows: bucket.windows!.map((one) => (one === count ? changed : one)) }
   }
+}
+
+/** Returns a demand for exactly this many tokens. */
+export function createDemand(tokens: number, isAbandoned = () => false): Demand {
+  return { min: tokens, max: tokens, isAbandoned, taken: 0, left: 0 }
 }
 
 /** Sets the answers of the demands, oldest first. Returns how many tokens they take. */

@@ -1,6 +1,6 @@
 /** The storage for `@nestjs/throttler`. It does not need that package. */
 
-import { Logger, ServiceUnavailableException } from '@nestjs/common'
+import { ServiceUnavailableException } from '@nestjs/common'
 import {
   checkBoolean,
   checkOptionNames,
@@ -11,9 +11,10 @@ import {
 } from '../../../client/internal.js'
 import type { Coordinator } from '../../coordinator/coordinator.js'
 import { CoordinatorKeys, encodeName } from '../../coordinator/keys.js'
-import { hasCode, isOutcomeUnknown, isTransient } from '../../core/errors.js'
+import { LimitedLog } from '../../core/limited-log.js'
 import { runOperation } from '../../core/waiting/operation.js'
-import { TokenBucket } from '../../rate-limiter/token-bucket.js'
+import { isDownOrFull } from '../../rate-limiter/fail-open.js'
+import { createDemand, type Demand, TokenBucket } from '../../rate-limiter/token-bucket.js'
 
 /** Options for {@link ConclaveThrottlerStorage}. */
 export interface ConclaveThrottlerStorageOptions {
@@ -22,7 +23,8 @@ export interface ConclaveThrottlerStorageOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * Whether requests pass while the cluster is down or full. Default: false, so they get a 503.
+   * Whether each replica enforces the limits by itself while the cluster is down or full. Default:
+   * false, so requests get a 503.
    *
    * A visitor that the replica knows to be blocked stays blocked.
    */
@@ -31,9 +33,6 @@ export interface ConclaveThrottlerStorageOptions {
 
 /** Replaces an infinite limit or duration, which JSON cannot hold. */
 const SETTING_MAX = 2 ** 48
-const WARNING_INTERVAL_MS = 60_000
-
-const logger = new Logger('Conclave')
 
 /**
  * Lets all replicas of a service share the counts and blocks of `@nestjs/throttler` 6.
@@ -49,7 +48,6 @@ export class ConclaveThrottlerStorage {
   readonly #path: string
   readonly #timeoutMs: number
   readonly #failOpen: boolean
-  #warnedAtMs = Number.NEGATIVE_INFINITY
 
   /** @throws {ConclaveError} `invalid-argument`. */
   constructor(app: Coordinator, options: ConclaveThrottlerStorageOptions = {}) {
@@ -106,33 +104,25 @@ export class ConclaveThrottlerStorage {
     }
   }
 
-  /** Returns undefined if the request passes without being counted. */
-  async #take(bucket: TokenBucket, label: string) {
-    const wait = { timeoutMs: this.#timeoutMs }
-    try {
-      return await runOperation(this.#app.client, { label }, wait, async (waiting) => {
-        const demand = { min: 1, max: 1, isAbandoned: () => waiting.hasEnded, taken: 0, left: 0 }
+  async #take(bucket: TokenBucket, label: string): Promise<Pick<Demand, 'taken' | 'left'>> {
+    const ask = () =>
+      runOperation(this.#app.client, { label }, { timeoutMs: this.#timeoutMs }, async (waiting) => {
+        const demand = createDemand(1, () => waiting.hasEnded)
         await waiting.race(bucket.take(demand), 0)
         waiting.throwIfEnded()
         return demand
       })
+    if (this.#failOpen) return bucket.failOpen(ask, () => bucket.takeLocally(createDemand(1)))
+    try {
+      return await ask()
     } catch (cause) {
       // An outage does not end a block.
       if (bucket.findShortage(1, true) !== undefined) return { taken: 0, left: 0 }
-      if (!isTransient(cause) && !isOutcomeUnknown(cause) && !hasCode(cause, 'no-space'))
-        throw cause
-      this.#warn(cause)
-      if (this.#failOpen) return undefined
+      if (!isDownOrFull(cause)) throw cause
+      const text = `The throttler cannot count requests, so they get a 503: ${messageOf(cause)}`
+      LimitedLog.of(this.#app.client).warn('throttler-down', '', text)
       throw new ServiceUnavailableException(undefined, { cause })
     }
-  }
-
-  #warn(cause: unknown): void {
-    const nowMs = this.#app.client.clock.now()
-    if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return
-    this.#warnedAtMs = nowMs
-    const outcome = this.#failOpen ? 'they pass' : 'they get a 503'
-    logger.warn(`The throttler cannot count requests, so ${outcome}: ${messageOf(cause)}`)
   }
 }
 
