@@ -63,7 +63,7 @@ export {
 } from './telemetry/recipe-observer.js'
 export { isError, messageOf, readMessage, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
-export { leavable } from './watch/iteration.js'
+export { Iteration, leavable } from './watch/iteration.js'
 export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from './wire/backlog.js'
 export {
   type BacklogTerms,

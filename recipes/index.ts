@@ -139,12 +139,14 @@ export {
   RendezvousOrder,
   rendezvous,
 } from './membership/rendezvous-order.js'
+export type { TopicHandler, TopicListener } from './pubsub/listener.js'
 export {
   type SubscribeOptions,
   Topic,
   TopicCursor,
   type TopicOptions,
 } from './pubsub/pubsub.js'
+export type { TopicSubscription } from './pubsub/ready-subscription.js'
 export type { Retention as TopicRetention } from './pubsub/retention.js'
 export { type MissedMessages, TopicMessage } from './pubsub/subscription.js'
 export { ItemFailedError, QueueFullError, UnrecoverableError } from './queue/errors.js'

@@ -63,6 +63,7 @@ const NOUNS = {
   leader: 'the leader',
   tick: 'the job',
   item: 'the queue',
+  message: 'the topic',
 }
 
 /** Names a callback for the log. */

@@ -11,7 +11,7 @@ import { type Failure, recordFailure } from './failure-record.js'
  * | `jobs`, `consumer`, `registration` | the cluster refuses it |
  * | `health`, `starting` | a registration fails its health check, or has never passed it |
  * | `config` | the stored value is invalid, or the cluster refuses to read it |
- * | `subscription` | the subscriber does not take the next message, or has missed some |
+ * | `subscription` | the subscriber does not take the next message, has missed some, throws or is refused |
  */
 export const PROBLEM_KINDS = [
   ...(['leader', 'election', 'jobs', 'consumer'] as const),

@@ -25,7 +25,7 @@ import {
   leavable,
   recognizeCopies,
 } from '../../client/internal.js'
-import { checkClient, checkCodec, checkInternalCall } from '../core/checks/values.js'
+import { checkClient, checkCodec, checkHandler, checkInternalCall } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
 import { getClientBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
 import type { LinedWrite } from '../core/outage/write-line.js'
@@ -35,9 +35,16 @@ import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { Listener, type TopicHandler, type TopicListener } from './listener.js'
 import { Publisher } from './publisher.js'
+import { addReady, type TopicSubscription } from './ready-subscription.js'
 import { type Retention, readRetention } from './retention.js'
-import { Subscription, type TopicMessage } from './subscription.js'
+import {
+  type OnRefusal,
+  Subscription,
+  type SubscriptionHooks,
+  type TopicMessage,
+} from './subscription.js'
 import {
   findCursorStart,
   formatRevision,
@@ -61,22 +68,22 @@ export interface TopicOptions<Out, In = Out> {
 
 const OPTION_NAMES: Known<keyof TopicOptions<unknown, unknown>> = { codec: true, retention: true }
 
-/** Options for {@link Topic.subscribe}. */
+/** Options for {@link Topic.subscribe} and {@link Topic.listen}. */
 export interface SubscribeOptions {
   /**
    * Where to start. Default: `new`.
    *
-   * - `new`: messages published after the first call to `next()`.
+   * - `new`: messages published after `ready()` or `listen()` has resolved, and perhaps a few before.
    * - `oldest`: all messages that the topic still has.
    * - a revision: messages published at this revision or later.
-   * - a cursor: messages after the last acknowledged one; all messages if there is none. The first
-   *   call to `next()` stores a new cursor, so that the topic keeps messages for it.
+   * - a cursor: messages after the last acknowledged one; all messages if there is none. The
+   *   subscription stores a new cursor, so that the topic keeps messages for it.
    *
    * If the store has not reached the revision, as after a restore, the subscriber starts with the
    * next message that is published.
    */
   readonly from?: 'new' | 'oldest' | number | TopicCursor | undefined
-  /** Aborting ends the iteration with `cancelled`. */
+  /** Aborting ends the iteration with `cancelled`, and a listener without an error. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -182,7 +189,33 @@ export class Topic<Out, In = Out> {
    * @throws {ConclaveError} `invalid-argument`, synchronously; during the iteration `cancelled`,
    *   `closed`, `permission-denied`, ….
    */
-  subscribe(options: SubscribeOptions = {}): AsyncGenerator<TopicMessage<Out>, void, undefined> {
+  subscribe(options: SubscribeOptions = {}): TopicSubscription<Out> {
+    return this.#subscribe(options, undefined)
+  }
+
+  /**
+   * Calls the handler for each message, in order and one at a time, until the listener or the
+   * coordinator is closed. Resolves when {@link TopicSubscription.ready} would.
+   *
+   * From then on, it outlasts every failure. It logs gaps, refusals and the errors of the handler, and
+   * reports them as problems of its coordinator. A message whose handler throws is not repeated.
+   *
+   * @throws {ConclaveError} `invalid-argument`, `cancelled`, `closed`, `permission-denied`, ….
+   * @example
+   * const releases = new Topic<string>(client, 'releases')
+   * const listener = await releases.listen(({ value }) => console.log(value))
+   * await listener.close()
+   */
+  async listen(handler: TopicHandler<Out>, options: SubscribeOptions = {}): Promise<TopicListener> {
+    checkHandler(handler)
+    const subscribe = (onRefusal: OnRefusal) => this.#subscribe(options, onRefusal)
+    const listener = new Listener(this, this.#owner, subscribe)
+    await listener.start(handler, options.signal).catch(this.#owner?.rethrow)
+    return listener
+  }
+
+  /** @param onRefusal undefined unless it is for a listener. */
+  #subscribe(options: SubscribeOptions, onRefusal: OnRefusal | undefined): TopicSubscription<Out> {
     checkOptionNames(options, SUBSCRIBE_NAMES)
     const { from = 'new', signal } = options
     const isNamed = from === 'new' || from === 'oldest' || from instanceof TopicCursor
@@ -190,9 +223,12 @@ export class Topic<Out, In = Out> {
       throw invalidArgument(
         `from must be 'new', 'oldest', a revision or a cursor, not ${describeValue(from)}.`,
       )
-    const messages = leavable(signal, (leaving) => this.#messages(from, leaving, end))
-    const end = () => void messages.return()
-    return messages
+    const listed = Promise.withResolvers<void>()
+    const hooks = { onListed: listed.resolve, onRefusal }
+    const messages = leavable(signal, (leaving) => this.#messages(from, leaving, end, hooks))
+    const subscription = addReady(this.name, messages, listed.promise)
+    const end = () => void subscription.return()
+    return subscription
   }
 
   /**
@@ -215,13 +251,15 @@ export class Topic<Out, In = Out> {
     from: NonNullable<SubscribeOptions['from']>,
     signal: AbortSignal,
     end: () => void,
+    hooks: SubscriptionHooks,
   ): AsyncGenerator<TopicMessage<Out>, void, undefined> {
     this.#owner?.checkBefore('closed')
     const leaveOwner = this.#owner?.add({ end })
     try {
       const first = await this.#findStartRevision(from, signal)
-      const all = new Subscription(this.#store, this.#codec, first, signal).messages()
-      yield* this.#owner ? watchSubscriber(this, this.#owner.problems, all, signal) : all
+      const all = new Subscription(this.#store, this.#codec, first, signal, hooks).messages()
+      const isWatched = this.#owner !== undefined || hooks.onRefusal !== undefined
+      yield* isWatched ? watchSubscriber(this, this.#owner?.problems, all, signal) : all
     } finally {
       leaveOwner?.()
     }

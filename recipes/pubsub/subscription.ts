@@ -71,11 +71,22 @@ export class TopicMessage<T> {
   }
 }
 
+/** Gets a failure that is no outage. Returns the milliseconds until a retry, or false to fail. */
+export type OnRefusal = (error: unknown) => number | false
+
+/** What a subscription tells its reader. */
+export interface SubscriptionHooks {
+  /** Called whenever it has found its position in the topic. */
+  readonly onListed: () => void
+  readonly onRefusal: OnRefusal | undefined
+}
+
 /** One iteration over a topic. */
 export class Subscription<T> {
   readonly #store: TopicStore
   readonly #codec: Pick<ValueCodec<T, never>, 'decode'>
   readonly #signal: AbortSignal
+  readonly #hooks: SubscriptionHooks
   readonly #failureReporter: FailureReporter
   /** Messages before this revision have been delivered or were not requested. */
   #nextRevision: number
@@ -93,11 +104,13 @@ export class Subscription<T> {
     codec: Pick<ValueCodec<T, never>, 'decode'>,
     from: number,
     signal: AbortSignal,
+    hooks: SubscriptionHooks,
   ) {
     this.#store = store
     this.#codec = codec
     this.#nextRevision = from
     this.#signal = signal
+    this.#hooks = hooks
     this.#failureReporter = new FailureReporter(store.client, `A subscription to '${store.name}'`)
   }
 
@@ -113,8 +126,9 @@ export class Subscription<T> {
     }
     client.on?.('store-reset', onReset)
     const onFailure = (error: unknown, startedAtMs: number) => {
-      if (isTransient(error)) this.#failureReporter.reportFailure(toError(error), startedAtMs)
-      return isTransient(error)
+      if (!isTransient(error)) return this.#hooks.onRefusal?.(error) ?? false
+      this.#failureReporter.reportFailure(toError(error), startedAtMs)
+      return true
     }
     try {
       yield* readAndWatch(client, this.#signal, () => this.#messages(), onFailure)
@@ -138,6 +152,7 @@ export class Subscription<T> {
       const listing = await this.#store.list(KEYS_AT_ONCE, this.#nextRevision, { signal })
       const { kvs, floor, revision } = listing
       this.#failureReporter.reportRecovery()
+      this.#hooks.onListed()
       if (this.#nextRevision > 0 && floor.revision >= this.#nextRevision)
         this.#recordMissed(this.#nextRevision, floor.revision)
       for (let i = 0; i < kvs.length; i += VALUES_AT_ONCE)

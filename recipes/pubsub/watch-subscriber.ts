@@ -8,12 +8,12 @@ import type { TopicMessage } from './subscription.js'
 /** A subscriber counts as stalled after one to two such times with one message, in milliseconds. */
 const STALL_MS = 60_000
 /** How long missed messages count as a problem, in milliseconds. */
-const MISSED_MS = 3_600_000
+export const MISSED_MS = 3_600_000
 
 /** Yields the same messages. */
 export async function* watchSubscriber<T>(
   { client, name }: { readonly client: Keyspace; readonly name: string },
-  problems: Problems,
+  problems: Problems | undefined,
   messages: AsyncIterable<TopicMessage<T>>,
   signal: AbortSignal,
 ): AsyncGenerator<TopicMessage<T>, void, undefined> {
@@ -22,7 +22,7 @@ export async function* watchSubscriber<T>(
   let timer: Timer | undefined
   const report = (code: string, text: string, lasts: () => boolean) => {
     LimitedLog.of(client).warn(code, name, text)
-    problems.add('subscription', name, text, () => !signal.aborted && lasts())
+    problems?.add('subscription', name, text, () => !signal.aborted && lasts())
   }
   /** One timer serves many messages, so that a fast subscriber pays for none. */
   const check = (before?: TopicMessage<T>) => {

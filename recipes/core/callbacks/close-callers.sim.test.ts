@@ -41,6 +41,10 @@ const CALLERS: Record<string, Start> = {
   ...LIMITED,
   outside: (_app, _name, work) => work(),
   leader: async (app, name, work) => app.lead(name, work),
+  message: async (app, name, work) => {
+    await app.topic(name).listen((_, signal) => work({ signal }))
+    return app.topic(name).publish(1)
+  },
   listener: (app, name, work) => {
     app
       .queue(name)

@@ -185,6 +185,7 @@ function callsOn(
     Topic: (o) => new recipes.Topic(client, 't', o),
     'Topic.publish': (o) => topic.publish('a', o),
     'Topic.subscribe': (o) => topic.subscribe(o),
+    'Topic.listen': (o) => topic.listen(() => {}, o),
     'Topic.length': (o) => topic.length(o),
     'TopicCursor.position': (o) => cursor.position(o),
     'TopicCursor.ack': (o) => cursor.ack({ revision: 1 }, o),

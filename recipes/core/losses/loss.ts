@@ -8,6 +8,7 @@ export const LOSS_NOUNS = {
   tick: 'a tick of',
   item: 'an item of',
   once: 'the run of',
+  message: 'a message of',
 } as const
 
 /** Work that others may take over although its holder has not finished it. */

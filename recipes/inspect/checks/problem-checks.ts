@@ -34,7 +34,7 @@ const TEXTS: Record<Problem['kind'], readonly [Finding['severity'], string, stri
     'configuration not in use',
     'Correct the value or the permission. Meanwhile, the instances use the last valid value or the default.',
   ],
-  subscription: ['warning', 'subscriber is behind', 'Look at the loop over its messages.'],
+  subscription: ['warning', 'subscriber is behind', 'Look at its handler or loop.'],
 }
 
 /** Checks the elections, or all other work of services. @throws {ConclaveError} */
