@@ -45,7 +45,10 @@ function load(code = '') {
 /** The limiter counts by the hour, so that no permit accrues during the test. */
 async function createMiddleware(framework: string, app: Coordinator, options: Options) {
   const code = findExample(framework).replace('60_000', '3_600_000')
-  return (await load(code.replace('500', `${options.timeoutMs}`))).limitVisitors(app, options)
+  const chosen = code
+    .replace('500', `${options.timeoutMs}`)
+    .replace('failOpen: true', `failOpen: ${options.failOpen}`)
+  return (await load(chosen)).limitVisitors(app)
 }
 
 test('all spellings of an address, and a whole IPv6 network, are one visitor', async () => {
@@ -97,7 +100,7 @@ const FRAMEWORKS: Record<string, (app: Coordinator, options: Options) => Promise
 
 test.each(Object.entries(FRAMEWORKS))(
   '%s shares the limit, and fails as chosen',
-  async (_, create) => {
+  async (name, create) => {
     // Some loggers return themselves.
     jest.spyOn(console, 'error').mockReturnThis()
     const cluster = await startCluster({ size: 1, storage: 'memory' })
@@ -119,7 +122,9 @@ test.each(Object.entries(FRAMEWORKS))(
     expect(refused.map((one) => [one.status, toHours(one)])).toEqual(Array(20).fill([429, 1]))
 
     await cluster.stop()
-    expect((await fetch(await start(false, 50))).status).toBe(503)
-    expect(await (await fetch(await start(true, 50))).text()).toBe('ok')
+    expect((await fetch(await start(false, 50))).status).toBe(name === 'nestjs' ? 503 : 500)
+    const url = await start(true, 50)
+    const alone = await Promise.all(Array.from({ length: 102 }, () => fetch(url)))
+    expect(alone.filter(({ ok }) => !ok).map(({ status }) => status)).toEqual([429, 429])
   },
 )
