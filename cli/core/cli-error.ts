@@ -65,7 +65,8 @@ export function formatError(error: ConclaveError): string {
   const { code, etcd, message } = error
   if (code === 'cancelled') return 'context canceled'
   if (etcd !== undefined && findEtcdErrorName(etcd.text) !== undefined) return etcd.text
-  if (code === 'deadline-exceeded' || etcd?.status === Status.DEADLINE_EXCEEDED)
+  const isTimeout = code === 'deadline-exceeded' || error.timeoutReason === 'unavailable'
+  if (isTimeout || etcd?.status === Status.DEADLINE_EXCEEDED)
     return withDetail('context deadline exceeded', etcd?.text)
   if (etcd === undefined) return message
   // If no endpoint responds, etcdctl retries until its deadline, and then prints this text.
