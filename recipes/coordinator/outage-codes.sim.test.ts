@@ -40,6 +40,9 @@ const ROWS = [
     leases: ({ lease }, limit) => lease.list(limit),
     cache: (client, limit) => client.cache('c/').ready(always(limit)),
     stm: (client, limit) => recipes.stm(client, (tx) => tx.get('k'), always(limit)),
+    members: ({ cluster }, limit) => cluster.list(limit),
+    alarms: ({ maintenance }, limit) => maintenance.alarms(limit),
+    users: ({ auth }, limit) => auth.users.list(limit),
     session: (client, limit) => recipes.Session.create(client, limit),
   }),
   ...rows('app', (app, _, name) => ({ app, name }), {
@@ -92,6 +95,7 @@ const ROWS = [
     setLimit: (semaphore, limit) => semaphore.setLimit(9, limit),
   }),
   ...rows('config', (app, _, name) => app.config(name, { default: 1 }), {
+    set: (config, limit) => config.set(1, limit),
     update: (config, limit) => config.update((value) => value + 1, limit),
   }),
   ...rows('counter', (_, client, name) => new recipes.Counter(client, name), {
