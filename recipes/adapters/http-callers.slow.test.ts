@@ -192,7 +192,8 @@ describe('fetch', () => {
     const app = createApp()
     const response = await app.fetch('http://billing')
     expect(response.url).toBe(`http://billing${await response.text()}`)
-    expect((await app.fetch('http://billing', { method: 'POST' })).status).toBe(303)
+    for (const options of [{ method: 'POST' }, { method: 'POST', redirect: undefined }])
+      expect((await app.fetch('http://billing', options)).status).toBe(303)
   })
 
   test('follows a redirect to another service', async () => {

@@ -68,12 +68,14 @@ async function call(send: typeof fetch, seed: number, host: string, locations: s
   const streams = [blob.stream(), Readable.from([Buffer.from('a'), Buffer.from('b')])]
   const method = random.pick(['GET', 'HEAD', 'OPTIONS', 'POST', 'post', 'PUT', 'PATCH', 'DELETE'])
   const hasBody = random.chance(/GET|HEAD/.test(method) ? 0.05 : 0.8)
+  // For other methods, `app.fetch` follows a redirect only on request.
+  const usual = /GET|HEAD|OPTIONS/.test(method) ? undefined : 'follow'
   const init = {
     method,
     headers: random.pick([fields, headers, [...headers, ['x-tenant', 'b']], undefined]),
     body: hasBody ? random.pick(['', 'ü', bytes, params, form, blob, ...streams]) : null,
     duplex: 'half',
-    redirect: random.pick([undefined, 'follow', 'follow', 'manual', 'error']),
+    redirect: random.pick([usual, 'follow', 'follow', 'manual', 'error']),
     cache: random.pick([undefined, 'no-store']),
     referrer: random.pick([undefined, `http://${host}/from`]),
     referrerPolicy: random.pick(['unsafe-url', 'no-referrer']),
