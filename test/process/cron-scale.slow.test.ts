@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
 import { Cron } from '../../recipes/index.js'
 import { IS_FULL } from '../support/depth.js'
-import { ROOT, runNode } from '../support/packed.js'
+import { ROOT, runProgram } from '../support/packed.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
@@ -19,11 +19,20 @@ afterAll(() => cluster?.stop())
 if (IS_FULL)
   test('removed jobs leave nothing on the heap', async () => {
     const program = 'dist/test/process/cron/removed-jobs.js'
-    const args = ['--expose-gc', '--no-opt', program, ...cluster.endpoints]
-    const { stdout, stderr, code } = await runNode(args, ROOT)
+    const args = [
+      '--expose-gc',
+      '--max-opt=0',
+      '--no-flush-bytecode',
+      program,
+      ...cluster.endpoints,
+    ]
+    const { stdout, stderr, code } = await runProgram(process.execPath, args, {
+      cwd: ROOT,
+      timeout: 300_000,
+    })
     expect({ stderr, code }).toEqual({ stderr: '', code: 0 })
     expect(Number.parseFloat(stdout)).toBeLessThan(30)
-  })
+  }, 400_000)
 
 test('3000 due jobs start, end and are aborted a few hundred at a time', async () => {
   const JOBS = 3_000

@@ -1,6 +1,7 @@
 /**
  * Creates jobs that run once and are then removed in three ways, and prints by how many bytes the
- * heap has grown per job. Needs `--expose-gc`, and `--no-opt`, because compiled code is on the heap.
+ * heap has grown per job. Needs `--expose-gc`. Compiled code is on the heap too, so it also needs
+ * `--max-opt=0` and `--no-flush-bytecode`.
  */
 
 import { connect } from '../../../client/index.js'

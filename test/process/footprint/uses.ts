@@ -179,6 +179,7 @@ export const USES: Readonly<Record<string, RecipeUse>> = {
       await Promise.all([queue.close(), app.lead(name, nothing).close()])
     },
     expiring: /\/seen\//,
+    stored: /\/@service\/(closed|instance\/a)$/,
   },
   Queue: {
     async once(client, name) {
