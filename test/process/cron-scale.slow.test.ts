@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { connect } from '../../client/index.js'
 import { Cron } from '../../recipes/index.js'
 import { IS_FULL } from '../support/depth.js'
-import { ROOT, runProgram } from '../support/packed.js'
+import { ROOT, runNode, runProgram } from '../support/packed.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
 jest.setTimeout(120_000)
