@@ -1,6 +1,7 @@
 /** The flags of `conclave credentials` that set the limits of a user. */
 
 import { Option } from 'commander'
+import { omitUndefined } from '../../../client/options/optional.js'
 import type { UserLimits } from '../../../client/wire/user-limits.js'
 import { GoSyntaxError, parseCount } from '../../../server/config/go-values.js'
 import { createFlagParser } from '../../core/flags/flag-values.js'
@@ -37,8 +38,7 @@ export function createLimitFlags(): Option[] {
 
 /** Returns the limits that the flags name. */
 export function toLimits({ maxBytes, maxKeys, maxLeases }: LimitFlags): Partial<UserLimits> {
-  const all = Object.entries({ bytes: maxBytes, keys: maxKeys, leases: maxLeases })
-  return Object.fromEntries(all.filter(([, limit]) => limit !== undefined))
+  return omitUndefined({ bytes: maxBytes, keys: maxKeys, leases: maxLeases })
 }
 
 function parseSize(text: string): number {

@@ -10,6 +10,7 @@
  */
 
 import { json } from '../../../client/index.js'
+import { omitUndefined } from '../../../client/internal.js'
 import { hideOldSecrets, markHidden } from '../../core/stored-secrets.js'
 import { type CronJob, DEFAULTS, hasDefaultCatchUp, type JobRecord } from './job.js'
 import type { OpenRunRecord } from './records.js'
@@ -82,10 +83,9 @@ function toStoredJob(job: CronJob): Fields {
 }
 
 function toRetryOptions({ attempts, minMs, maxMs }: Fields): Fields {
-  const options = { attemptsMax: attempts, backoffMinMs: minMs, backoffMaxMs: maxMs }
-  const given = Object.entries(options).filter(([, value]) => value !== undefined)
+  const given = omitUndefined({ attemptsMax: attempts, backoffMinMs: minMs, backoffMaxMs: maxMs })
   // An empty `retry` repeats a run without a limit, as a stored backoff without `attemptsMax` does.
-  return given.length > 0 ? Object.fromEntries(given) : { backoffMinMs: DEFAULTS.backoffMinMs }
+  return Object.keys(given).length > 0 ? given : { backoffMinMs: DEFAULTS.backoffMinMs }
 }
 
 function isRetryOption([name]: [string, unknown]): boolean {
