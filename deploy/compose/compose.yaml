@@ -2,7 +2,7 @@
 name: conclave
 services:
   conclave:
-    image: conclave:0.7.0
+    image: conclave:0.8.0
     # No registry has an image with this name.
     pull_policy: never
     # Behind published ports, a member cannot tell that the process of a client has ended.

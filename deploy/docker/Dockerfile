@@ -1,4 +1,4 @@
-# Build from the root of the repository: docker build -f deploy/docker/Dockerfile -t conclave:0.7.0 .
+# Build from the root of the repository: docker build -f deploy/docker/Dockerfile -t conclave:0.8.0 .
 
 # The base needs glibc 2.34 or newer for lmdb. Its binary for Alpine is deleted below.
 FROM node:26-trixie-slim AS build

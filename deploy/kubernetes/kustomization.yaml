@@ -11,7 +11,7 @@ images:
   - name: conclave
     # Replace this with the name under which you have pushed the image.
     newName: registry.example.com/conclave
-    newTag: 0.7.0
+    newTag: 0.8.0
 # Restarts the pods when a setting changes. The name of this ConfigMap ends in a digest of its files,
 # and is an annotation of the pods. The ConfigMap itself is not deployed.
 configMapGenerator:

@@ -10,4 +10,4 @@ export const CLUSTER_VERSION = '3.7.0'
 export const STORAGE_VERSION = '3.7.0'
 
 /** Version of this package, as in package.json. Members never compare it. */
-export const CONCLAVE_VERSION = '0.7.0'
+export const CONCLAVE_VERSION = '0.8.0'

@@ -20,6 +20,7 @@ const RELEASES = {
   '0.4': 'fa22500e',
   '0.5': '5d605cdc',
   '0.6': '104f8294',
+  '0.7': '3365f838',
 } as const
 
 /** The name of a release. */
