@@ -35,8 +35,8 @@ export function createHttpHandlers(
   collectMetrics: () => MetricFamily[],
 ): HttpHandlers {
   const { config } = member
-  const { cors, hostWhitelist, advertiseClientUrls } = config
-  const advertised = advertiseClientUrls
+  const { cors, hostWhitelist, advertiseClientUrls, initialAdvertisePeerUrls } = config
+  const advertised = [...advertiseClientUrls, ...initialAdvertisePeerUrls]
     .map(parseMemberUrl)
     .flatMap((url) => ('host' in url ? url.host : []))
   const ownNames = [...advertised, ...hostWhitelist]
@@ -50,7 +50,7 @@ export function createHttpHandlers(
   return {
     client: toHandler([...client, ...gateway, ...v2]),
     metrics: toHandler(metrics),
-    peer: withOriginCheck(createRouter(createPeerRoutes(member, client), host.log)),
+    peer: withOriginCheck(createRouter(createPeerRoutes(member, client), host.log), { ownNames }),
   }
 }
 

@@ -8,7 +8,6 @@ import { RPCS } from '../api/rpc-table.js'
 import type { HttpHandler, HttpResponse } from '../host/network/http.js'
 import { JSON_HEADERS, send } from '../http/responses.js'
 import { createRouter, type HttpExchange } from '../http/router.js'
-import { withOriginCheck } from '../http/web-pages.js'
 import { counter } from '../metrics/family.js'
 import { createForwardingRoute, type Translation } from './forward.js'
 import { createNamespaceTranslations } from './namespace.js'
@@ -49,7 +48,7 @@ export function createProxyServices(
     { path: `${prefix}/health`, methods: ['GET'], handle: health },
     { path: `${prefix}/metrics`, methods: ['GET'], handle: metrics },
   ])
-  return { grpc, http: withOriginCheck(createRouter(routes, log)) }
+  return { grpc, http: createRouter(routes, log) }
 }
 
 async function sendHealth(response: HttpResponse, upstream: Upstream): Promise<void> {

@@ -1,11 +1,9 @@
 /** HTTP/1 requests to a member's client port. */
 
 import { once } from 'node:events'
-import { get } from 'node:http'
-import type { LookupFunction } from 'node:net'
+import { request } from 'node:http'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, test } from '@jest/globals'
-import { Agent } from 'undici'
 import { GrpcTransport } from '../../client/host/transport-grpc.js'
 import { AlarmAction, AlarmType } from '../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../client/wire/methods.js'
@@ -124,78 +122,74 @@ test('a client that half-closes gets its response, but does not stay in line for
 
 describe('web pages', () => {
   const PAGE = 'https://news.example'
-  const REBOUND = 'news.example:2379'
-  const BROWSER = { 'user-agent': 'Mozilla/5.0', 'accept-language': 'en' }
-  const PAGES: Record<string, string>[] = [
-    { origin: PAGE },
-    { origin: 'null' },
-    { origin: 'http://127.0.0.1:1' },
-    { 'sec-fetch-site': 'cross-site' },
-    { 'sec-fetch-site': 'same-site' },
-    { Host: REBOUND, origin: `http://${REBOUND}` },
-    { Host: REBOUND, 'user-agent': 'Mozilla/5.0' },
-    { Host: REBOUND, 'user-agent': 'curl/8', 'accept-language': '' },
-    { Host: REBOUND, 'user-agent': 'node', 'accept-language': '*', 'x-name': 'host' },
-    { host: REBOUND, ...BROWSER },
-    { Host: REBOUND, 'sec-fetch-mode': 'cors', 'sec-fetch-site': 'same-origin' },
-    { Host: '127.0.0.1.news.example', ...BROWSER },
-    { Host: 'localhost.news.example', ...BROWSER },
+  const OWN_NAMES = ['127.0.0.1', '[::1]', 'localhost', 'member.example', 'Member.Example']
+  const OTHER_NAMES = ['news.example', '127.0.0.1.news.example', 'localhost.news.example']
+  /** Headers that must make no difference, since proxies and programs add, drop and rename them. */
+  const DISGUISES: Record<string, string>[] = [
+    {},
+    { 'User-Agent': 'Mozilla/5.0', 'Accept-Language': 'en' },
+    { 'user-agent': 'node', 'accept-language': '*', 'sec-fetch-mode': 'cors' },
+    { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate' },
   ]
 
-  /** Starts a member, and returns a function that gets a path from each of its listeners. */
+  /** Starts a member, and returns a function that says for each kind of request whether it is served. */
   async function startListeners(options: ServerOptions = {}) {
     const { url } = await start(1, {
       listenMetricsUrls: ['http://127.0.0.1:0'],
       advertiseClientUrls: ['http://member.example:2379'],
       enableV2: true,
+      enableGrpcGateway: true,
       ...options,
     })
     await server!.ready()
     const { metricsUrls, peerUrls } = server!
-    const urls = [`${url}/v2/keys/`, `${metricsUrls[0]}/metrics`, `${peerUrls[0]}/members`]
-    const getStatus = async (url: string, headers: Record<string, string>) => {
-      const [response] = await once(get(url, { headers, agent: false }), 'response')
-      return response.resume().statusCode
+    const kinds = {
+      open: [
+        `${url}/health`,
+        `${url}/readyz?verbose`,
+        `${url}/version`,
+        `${metricsUrls[0]}/metrics`,
+      ],
+      v2: [`${url}/v2/keys/`, `${url}/v2/members`, `${url}/v2/keys/a?value=1 PUT`],
+      v3: [`${url}/v3/maintenance/status POST`],
+      peer: [`${peerUrls[0]}/members`],
     }
-    return async (headers: Record<string, string>) => ({
-      headers,
-      statuses: await Promise.all(urls.map((url) => getStatus(url, headers))),
-    })
+    const isServed = async (line: string, headers: Record<string, string>) => {
+      const [target, method = 'GET'] = line.split(' ')
+      const sent = request(target!, { method, headers, agent: false })
+      const [response] = await once(sent.end(method === 'POST' ? '{}' : ''), 'response')
+      expect([200, 201, 403]).toContain(response.resume().statusCode)
+      return response.statusCode !== 403
+    }
+    return async (host: string, origin: string | undefined, served: string[]) => {
+      for (const disguise of DISGUISES)
+        for (const [kind, lines] of Object.entries(kinds))
+          for (const line of lines) {
+            const headers = { ...disguise, host: `${host}:1`, ...(origin && { origin }) }
+            const result = [line, headers, await isServed(line, headers)]
+            expect(result).toEqual([line, headers, served.includes(kind)])
+          }
+    }
   }
 
-  test('are refused by every listener, and programs are served under any name', async () => {
-    const send = await startListeners()
-    for (const headers of PAGES)
-      expect(await send(headers)).toEqual({ headers, statuses: [403, 403, 403] })
-    const others: typeof PAGES = [
-      { Host: REBOUND, 'user-agent': 'curl/8' },
-      { Host: REBOUND, 'user-agent': 'node', 'accept-language': '*', 'sec-fetch-mode': 'cors' },
-      { Host: 'localhost:1', origin: 'http://localhost:1' },
-      { Host: '[::1]:1', ...BROWSER },
-      { 'sec-fetch-site': 'none', ...BROWSER },
-    ]
-    for (const headers of others)
-      expect(await send(headers)).toEqual({ headers, statuses: [200, 200, 200] })
-    expect((await send({ Host: 'member.example', ...BROWSER })).statuses).toEqual([200, 200, 403])
+  test('are told from programs by the origin and the host alone', async () => {
+    const expectServed = await startListeners()
+    for (const name of OWN_NAMES) {
+      for (const origin of [undefined, `http://${name}:1`])
+        await expectServed(name, origin, ['open', 'v2', 'v3', 'peer'])
+      for (const origin of [PAGE, 'null', `http://${name}:2`])
+        await expectServed(name, origin, ['open'])
+    }
+    for (const name of OTHER_NAMES) {
+      await expectServed(name, undefined, ['open', 'v3'])
+      await expectServed(name, `http://${name}:1`, ['open'])
+    }
   })
 
-  test("do not include Node's fetch, under any name", async () => {
-    const { url } = await start(1)
-    await server!.ready()
-    const lookup: LookupFunction = (_name, _options, done) =>
-      done(null, [{ address: '127.0.0.1', family: 4 }])
-    const dispatcher = new Agent({ connect: { lookup } })
-    const response = await fetch(`${url.replace('127.0.0.1', 'news.example')}/health`, {
-      dispatcher,
-    } as never)
-    await dispatcher.destroy()
-    expect(response.status).toBe(200)
-  })
-
-  test('are admitted by cors, but not to the peer port', async () => {
-    const send = await startListeners({ cors: [PAGE, `http://${REBOUND}`] })
-    expect((await send({ origin: PAGE })).statuses).toEqual([200, 200, 403])
-    expect((await send({ Host: REBOUND, ...BROWSER })).statuses).toEqual([200, 200, 403])
-    expect((await send({ origin: `${PAGE}:1` })).statuses).toEqual([403, 403, 403])
+  test('are admitted by cors, which makes its names known, but not to the peer port', async () => {
+    const expectServed = await startListeners({ cors: [PAGE] })
+    await expectServed('localhost', PAGE, ['open', 'v2', 'v3'])
+    await expectServed('news.example', undefined, ['open', 'v2', 'v3'])
+    await expectServed('localhost', `${PAGE}:1`, ['open'])
   })
 })

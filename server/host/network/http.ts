@@ -27,8 +27,6 @@ export interface HttpRequest extends Readable {
   readonly url?: string | undefined
   /** Names are in lower case. */
   readonly headers: Readonly<Record<string, string | undefined>>
-  /** Names and values in turn, as they were sent. Set only for HTTP/1. */
-  readonly rawHeaders?: readonly string[]
   readonly caller: HttpCaller
   /**
    * Completes the handshake. Set only if the client asks for a WebSocket. The stream reads the bytes

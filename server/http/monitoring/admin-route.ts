@@ -54,7 +54,8 @@ export function createAdminRoute(member: Member, route: Required<HttpRoute>): Ht
 /** `--cors=*` must not let every page in the operator's browser read a heap snapshot. */
 function assertNotCrossSite({ config }: Member, { request }: HttpExchange): void {
   const { origin, 'sec-fetch-site': site } = request.headers
-  if (origin === undefined ? site !== 'cross-site' : hasTrustedOrigin(request, config.cors)) return
+  const isOtherSite = site === 'cross-site' || site === 'same-site'
+  if (origin === undefined ? !isOtherSite : hasTrustedOrigin(request, config.cors)) return
   const text = 'a web page may use this path only if --cors lists its origin by name'
   throw new RpcError(Status.PERMISSION_DENIED, text)
 }
