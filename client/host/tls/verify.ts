@@ -48,7 +48,7 @@ export function verifyCertificate(
   const { raw, subject } = socket.getPeerCertificate() ?? {}
   if (!raw) throw new Error('the other side has sent no certificate')
   const error = socket.authorized ? null : socket.ssl?.verifyError?.()
-  if (error !== null) throw new Error(explainRefusal(error))
+  if (error !== null) throw new Error(explainRefusal(error) + describeOutdated(context))
   const leaf = new X509Certificate(raw)
   // RFC 5280 forbids them, and a revocation list would name them in another form.
   if (leaf.serialNumber.startsWith('-'))
@@ -63,4 +63,10 @@ function explainRefusal(error: NodeJS.ErrnoException | string | undefined): stri
   const [, advice = "check it with 'openssl verify'"] = ADVICE.find(([is]) => is.test(code)) ?? []
   // Node appends advice about its own flags.
   return `the certificate was refused (${message.replace(/;.*/, '')}): ${advice}`
+}
+
+function describeOutdated({ outdated }: TlsContext): string {
+  if (outdated.length === 0) return ''
+  const subjects = outdated.slice(0, 3).map((subject) => JSON.stringify(subject))
+  return `. The CA file has authorities that are expired or not yet valid: ${subjects.join(', ')}`
 }

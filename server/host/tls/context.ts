@@ -41,7 +41,7 @@ export function createTlsContext(
       secureOptions: constants.SSL_OP_NO_TICKET,
       sessionIdContext: 'conclave',
     }
-    return { ...createVerifyingContext(options, clientCa), cert, clientCa }
+    return Object.assign(createVerifyingContext(options, clientCa), { cert, clientCa })
   } catch (error) {
     const reason = (error as Error).message
     throw new TypeError(`cannot use the TLS certificate: ${reason}`, { cause: error })

@@ -85,6 +85,21 @@ export const ACCEPTED: Readonly<Record<string, Form>> = {
     const old = authority('middle', { by, flags: EXPIRED })
     return [[by], [leaf({ by: old }), old, authority('middle', { by, key: old.key })]]
   },
+  'an expired intermediate in the CA file, and its renewal in the chain': ({ authority, leaf }) => {
+    const by = authority('root')
+    const old = authority('middle', { by, flags: EXPIRED })
+    return [
+      [old, by],
+      [leaf({ by: old }), authority('middle', { by, key: old.key })],
+    ]
+  },
+  'an expired root in the CA file, which another root has signed': ({ authority, leaf }) => {
+    const [old, by] = [authority('old', { flags: EXPIRED }), authority('root')]
+    return [
+      [old, by],
+      [leaf({ by: old }), authority('old', { by, key: old.key })],
+    ]
+  },
   'roots that have signed each other': ({ authority, leaf }) => {
     const [a, b] = [authority('a'), authority('b')]
     const crossed = [authority('a', { by: b, key: a.key }), authority('b', { by: a, key: b.key })]
@@ -135,6 +150,13 @@ export const REFUSED: Readonly<Record<string, readonly [RegExp, Form]>> = {
     chainOf({ root: { extensions: { basicConstraints: 'CA:TRUE,pathlen:0' } } }),
   ],
   'an expired root': [/expired/, chainOf({ root: { flags: EXPIRED } })],
+  'an expired root beside another one': [
+    /expired or not yet valid: "CN=old/,
+    ({ authority, leaf }) => {
+      const by = authority('old', { flags: EXPIRED })
+      return [[by, authority('root')], [leaf({ by })]]
+    },
+  ],
   'an expired intermediate': [/expired/, chainOf({ middle: { flags: EXPIRED } })],
   'a signature with SHA-1': [/too weak/, chainOf({ leaf: { flags: ['-sha1'] } })],
   'a negative serial number': [/negative/, chainOf({ leaf: { flags: ['-set_serial', '-5'] } })],

@@ -3,6 +3,7 @@
  * etcdctl stands for, only in known forms. A refused side sends and receives no data.
  */
 
+import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import {
@@ -13,13 +14,16 @@ import {
 } from 'node:net'
 import { connect as connectTls, createServer } from 'node:tls'
 import { expect, jest, test } from '@jest/globals'
+import { splitCertificates } from '../../../client/host/tls/context.js'
 import type { Channel } from '../../../client/host/transport.js'
 import { GrpcTransport } from '../../../client/host/transport-grpc.js'
 import { KV } from '../../../client/wire/methods.js'
 import { Http2Transport } from '../../../server/host/http2/client/transport.js'
 import { issueCertificate } from '../../../server/host/tls/certificate-issuer.js'
 import { resolveTlsConfig } from '../../../server/host/tls/config.js'
+import { createTlsContext } from '../../../server/host/tls/context.js'
 import { loadMemberTls } from '../../../server/host/tls/member-tls.js'
+import { verifyInMemory } from '../../../server/host/tls/memory-handshake.js'
 import { createReloadingContext } from '../../../server/host/tls/reloading-context.js'
 import type { ServerOptions } from '../../../server/index.js'
 import { TcpGateway } from '../../../server/proxy/host/tcp-gateway.js'
@@ -217,6 +221,23 @@ describeTls('certificates', (certificates) => {
     const { url } = await startMember({ ...clientFiles(own), trustedCaFile: ca.certFile })
     const tls = { ca: ca.cert, cert: own.cert, key: own.key }
     expect(await canWrite(openChannel(await relayInPieces(url), tls))).toBe(true)
+  })
+
+  test('are accepted when an intermediate in the CA file expires while the process runs', async () => {
+    const name = 'an expired intermediate in the CA file, and its renewal in the chain'
+    const { ca, own } = writer.write(ACCEPTED[name]!)
+    const holder = createTlsContext({ cert: own.cert, key: own.key })
+    const [old] = splitCertificates(ca.cert)
+    // A certificate for -1 days is never valid, so its end is moved to make it valid at first.
+    const validTo = jest.spyOn(X509Certificate.prototype, 'validTo', 'get')
+    const endMs = Date.now() + 3_600_000
+    validTo.mockReturnValueOnce(new Date(endMs).toUTCString())
+    const verifier = createTlsContext({ clientCa: ca.cert })
+    validTo.mockRestore()
+    expect(verifier.authorities).toContain(old)
+    await expect(verifyInMemory(holder, 'server', verifier)).rejects.toThrow('has expired')
+    const now = jest.spyOn(Date, 'now').mockReturnValue(endMs)
+    await verifyInMemory(holder, 'server', verifier).finally(() => now.mockRestore())
   })
 
   const hosts: [names: string, host: string, isCovered: boolean][] = [
