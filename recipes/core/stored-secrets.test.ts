@@ -15,8 +15,3 @@ test('only records without the note are searched', () => {
   expect(createRecords(OPEN).map(hideOldSecrets)).toEqual(createRecords(HIDDEN))
   expect(createRecords(OPEN).map(markHidden).map(hideOldSecrets)).toEqual(createRecords(OPEN))
 })
-
-test.each(['error', 'note'])('the note is void once another release replaces %s', (field) => {
-  const rewritten = { ...markHidden({ [field]: 'a text of same length' }), [field]: OPEN }
-  expect(hideOldSecrets(rewritten)).toEqual({ [field]: HIDDEN })
-})

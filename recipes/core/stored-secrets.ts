@@ -1,15 +1,11 @@
-/**
- * Notes in a stored record that its texts have no secrets, and hides those of records without the note.
- *
- * The note is the field `hidden`. Release 0.6 keeps unknown fields when it replaces a record's `error`
- * or `note`, so the field holds the checksum of that text, and is void for any other.
- */
+/** Notes in a stored record by which rule its secrets are hidden, and hides those of other records. */
 
-import { crc32 } from 'node:zlib'
 import { hidePasswords } from '../../client/internal.js'
 
 type Fields = Record<string, unknown>
 
+/** The value of the field `hidden`. Change it when `hidePasswords` hides more. 0.7 stored a number. */
+const RULE = 'v2'
 /** The fields of stored records that can hold the text of a failure. */
 const TEXT_FIELDS = ['error', 'failure', 'note', 'log']
 /** Levels from such a field to its deepest text, as in `failure.causes[0].message`. */
@@ -20,14 +16,14 @@ const TEXT_DEPTH = 3
  * {@link hideOldSecrets}.
  */
 export function markHidden(record: object): object {
-  return hasText(record) ? { ...record, hidden: computeChecksum(record) } : record
+  return hasText(record) ? { ...record, hidden: RULE } : record
 }
 
 /** Undoes {@link markHidden} for a parsed value. Hides the secrets of a record that has no valid note. */
 export function hideOldSecrets<T>(stored: T): T {
   if (!hasText(stored)) return stored
   const { hidden, ...record }: Fields = stored
-  if (hidden !== computeChecksum(record))
+  if (hidden !== RULE)
     for (const field of TEXT_FIELDS)
       if (field in record) record[field] = hideNested(record[field], TEXT_DEPTH)
   return record as T
@@ -35,11 +31,6 @@ export function hideOldSecrets<T>(stored: T): T {
 
 function hasText(record: unknown): record is Fields {
   return TEXT_FIELDS.some((field) => (record as Fields | undefined)?.[field])
-}
-
-function computeChecksum({ error, note }: Fields): number {
-  const text = error ?? note
-  return typeof text === 'string' ? crc32(text) : 0
 }
 
 function hideNested(value: unknown, depth: number): unknown {

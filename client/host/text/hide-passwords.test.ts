@@ -38,6 +38,23 @@ test.each([
   "{ password: '«a b»', 'x-secret': '«c»' }",
   'X-Client-Secret: «abc»',
   'Command failed: mysql --password «abc» shop',
+  'curl -H "Authorization: «Bearer sk_live»" https://api.example/',
+  'proxy-authorization: «Basic YTpi» failed with 407',
+  'Authorization: «Digest username="a", response="b»"\nAccept: */*',
+  "{ authorization: [ '«Basic YTpi»' ], accept: 'a' }",
+  'Cookie: «theme=dark; session=abc» was refused',
+  "[ 'X-Auth', 'Bearer «eyJ0.eyJ.sig»' ]",
+  'GITHUB_TOKEN=«ghp_a» AWS_SECRET_ACCESS_KEY=«a/b+c» AWS_REGION=eu ./deploy',
+  'STRIPE_KEY=«sk» DB_PASS=«pw» npm start -- --token «abc»',
+  '{"apiKey":"«a»","refresh_token":"«b»","private_key":"«c d»","key":"orders/7"}',
+  'x-api-key: «abc»',
+  'AccountName=shop;AccountKey=«abc==»;EndpointSuffix=example',
+  'Server=db;User Id=sa;Password=«correct horse battery»;Encrypt=true',
+  'Password=«correct horse»; User Id=sa',
+  'Server=db;Password=«horse»;User Id=sa',
+  "cannot open 'Server=db; Password = «it's a horse»' in time",
+  'Server=db;Pwd=«correct horse»\n    at connect',
+  'Server=db;Pwd=«correct horse»; caused by Error: refused',
 ])('hides the secrets of %s', (marked) => {
   const hidden = marked.replace(/«.*?»/g, '***')
   expect(hidePasswords(marked.replace(/[«»]/g, ''))).toBe(hidden)
@@ -49,6 +66,8 @@ const ORDINARY = [
   'bad row: id=17&has_password=false&state=paid',
   '{"isSecret":true,"hasPassword":"false"}',
   'password_length=8 secrets=3',
+  'key=orders/7 idempotencyKey=a partition_key: 3 max_tokens=8 fencingToken: 7, --token=41',
+  "Unexpected token '<', and the Bearer token is missing.",
   'SELECT a FROM b WHERE c=? AND d=? // see ann@example.com',
   'password authentication failed. Is it right?',
   "Could not acquire lock 'rotate-secret': the session expired.",
@@ -65,7 +84,10 @@ const sentence = fc.array(fc.constantFrom(...ORDINARY), { maxLength: 3 }).map((a
 /** A secret starts and ends with `§`, which no other text has. */
 const toSecret = (characters: string) => toText([...`§a1${characters}`]).map((text) => `§${text}§`)
 const SIGNS = '!#$%()*+,-./:<>?@[]^_{|}~'
-const name = fc.constantFrom('password', 'DB_PASSWD', 'Pwd', 'client.secret')
+const name = fc.constantFrom(
+  ...['password', 'DB_PASSWD', 'Pwd', 'client.secret'],
+  ...['GITHUB_TOKEN', 'AWS_SECRET_ACCESS_KEY', 'x-api-key', 'STRIPE_KEY'],
+)
 const withSecret = fc.oneof(
   fc
     .tuple(toSecret('.-%'), toSecret(`${SIGNS}&;='"`), toSecret(`${SIGNS};='"`))
@@ -81,6 +103,15 @@ const withSecret = fc.oneof(
   fc
     .tuple(name, fc.constantFrom('=', ' = ', ': '), toSecret(`${SIGNS}&;'"`))
     .map((parts) => parts.join('')),
+  fc
+    .tuple(name, toSecret(`${SIGNS}  `))
+    .chain(([key, value]) =>
+      fc.constantFrom(`${key}=${value};Server=db`, `User Id=sa; ${key}=${value};`),
+    )
+    .filter((text) => !/\/\/|\?.+=/.test(text)),
+  fc
+    .tuple(fc.constantFrom('Bearer', 'Basic', 'token'), toSecret('+/=._-'))
+    .map(([scheme, value]) => `Authorization: ${scheme} ${value}`),
   fc
     .tuple(name, toSecret(`${SIGNS}&;='"\\ \n`))
     .map(([key, value]) => JSON.stringify({ [key]: value }))
@@ -115,6 +146,9 @@ const PARTS = [
   'pwd',
   'pwd=',
   ' --pwd ',
+  'cookie: ',
+  'Bearer ',
+  'a=;pwd=',
   'true',
   '","',
   '***',
@@ -131,12 +165,21 @@ test('hiding twice equals hiding once', async () => {
 })
 
 // In quadratic time, each of these would take far longer than a test may.
-test.each([...PARTS, 'a://a:', '?a', '#a', '&a', '-', 'pwd="', 'pwd=true,', '-pwd'])(
-  'a long run of %j takes linear time',
-  (part) => {
-    for (const start of ['a://u:', 'a://h?', 'pwd=', 'pwd="', ''])
-      expect(hidePasswords(`a://u:p@h ${start}${part.repeat(300_000 / part.length)}`)).toMatch(
-        /^a:\/\/\*{3}@h /,
-      )
-  },
-)
+test.each([
+  ...PARTS,
+  'a://a:',
+  '?a',
+  '#a',
+  '&a',
+  '-',
+  'pwd="',
+  'pwd=true,',
+  '-pwd',
+  'pwd=a ',
+  ', a=',
+])('a long run of %j takes linear time', (part) => {
+  for (const start of ['a://u:', 'a://h?', 'pwd=', 'pwd="', 'cookie: ', 'a=;pwd=a ', ''])
+    expect(hidePasswords(`a://u:p@h ${start}${part.repeat(300_000 / part.length)}`)).toMatch(
+      /^a:\/\/\*{3}@h /,
+    )
+})

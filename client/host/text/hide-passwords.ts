@@ -1,4 +1,4 @@
-/** Keeps logins, query values and passwords out of messages and stored text. */
+/** Keeps logins, query values, passwords and tokens out of messages and stored text. */
 
 const HIDDEN = '***'
 /** A text that still changes after this many passes is hidden as a whole. */
@@ -21,25 +21,40 @@ const SEPARATORS = [
   /\\?":[ \t]{0,8}|':[ \t]{0,8}(?=["'\d])/, // "name": value
   /(?<=(?:^|\s)--[\w-]{1,64}) (?!-)/, // --name value
 ]
-const SECRET_NAME = new RegExp(
-  `(?:password|passwd|pwd|secret)(?:${SEPARATORS.map(({ source }) => source).join('|')})`,
-  'gi',
-)
+/** The ends of the names whose values are secrets. The groups mark headers and tokens. */
+const NAMES =
+  /(authorization|cookie)|password|passwd|pwd|passphrase|secret|(token)|(?:api|access|secret|private|account)[_-]?key/
+const SEPARATOR = `(?:${SEPARATORS.map(({ source }) => source).join('|')})`
+const SECRET_NAMES = [
+  new RegExp(`(?:${NAMES.source})${SEPARATOR}`, 'gi'),
+  new RegExp(`[A-Z\\d]_(?:KEY|PASS)${SEPARATOR}`, 'g'),
+  /\bBearer (?=[\w.~+/-]{0,256}\d)/g,
+]
 const BOOLEAN = /(?:true|false)(?![^\s&;,)\]}'"`\\.]|\.\S)/iy
+const FENCING_TOKEN = /^\d{1,16}$/
 /** ODBC quotes a value with braces. */
 const QUOTE = /\\?["'`]|\{/y
+/** The start of a list of texts. */
+const LIST_START = /\[\s{0,16}(?=\\?["'`])/y
 /** A value without quotes, up to white space or the next `name=`. */
-const BARE_VALUE = /\S*?(?=\s|[&;][\w.-]{1,64}=|$)/y
+const BARE_VALUE = /\S*?(?=\s|[&;][\w.-][\w .-]{0,63}=|$)/y
+/** The value of a header: a scheme such as `Basic`, and then one word or a list of `name=value`. */
+const HEADER_VALUE = /(?:[a-z][\w-]{0,31} {1,8}(?=\S))?\S*(?:(?<=[,;]) [\w.-]{1,64}=\S*)*/iy
+/** The further words of a value in a connection string, up to the next `;name=`. */
+const WORDS_BEFORE_SETTING = / [^;=\r\n]{0,256}(?=; ?[\w .-]{1,64}=)/y
+/** The same for a value that follows another setting, and may be the last. */
+const LAST_WORDS = / (?:[^;"'`\r\n]|["'`](?=\w))*/y
+const AFTER_SETTING = /(?<==[^;=\r\n]{0,256}; ?[\w .-]{1,64}= {0,8})/y
 /** Punctuation that belongs to the sentence around a value. */
 const PUNCTUATION = /['"`)\]}.,;:]{1,3}$/
 
 type Span = readonly [start: number, end: number]
 
 /**
- * Replaces secrets in any text by `***`. In a URL, these are the login and every query value.
- * Elsewhere, a value is a secret if its name ends in `password`, `passwd`, `pwd` or `secret`, unless
- * it is `true` or `false`. In a doubtful URL, it hides more. Takes linear time, and
- * leaves its own result as it is.
+ * Replaces secrets in any text by `***`: the login and the query values of a URL, and the values of
+ * names such as `password`, `token` or `Authorization`. `docs/reference/recipes/permissions.md` has
+ * the whole rule. In a doubtful case, it hides more. Takes linear time, and leaves its own result as
+ * it is.
  */
 export function hidePasswords(text: string): string {
   // Where secrets overlap, hiding them can change how the rest reads.
@@ -52,8 +67,9 @@ export function hidePasswords(text: string): string {
 }
 
 function hideOnce(text: string): string {
-  // Both searches read the original, since hiding one secret can remove what marks another.
-  const spans = [...findInUrls(text), ...findNamedValues(text)].sort(([a], [b]) => a - b)
+  // All searches read the original, since hiding one secret can remove what marks another.
+  const named = SECRET_NAMES.flatMap((names) => [...findNamedValues(text, names)])
+  const spans = [...findInUrls(text), ...named].sort(([a], [b]) => a - b)
   let result = ''
   let position = 0
   for (const [start, end] of spans) {
@@ -81,21 +97,35 @@ function* findInUrls(text: string): Generator<Span> {
   }
 }
 
-function* findNamedValues(text: string): Generator<Span> {
+function* findNamedValues(text: string, names: RegExp): Generator<Span> {
   let end = 0
-  for (const { 0: name, index } of text.matchAll(SECRET_NAME)) {
+  for (const { 0: name, 1: header, 2: token, index } of text.matchAll(names)) {
     let start = index + name.length
     if (start < end) continue
+    start += readAt(LIST_START, text, start).length
     const quote = readAt(QUOTE, text, start).replace('{', '}')
     start += quote.length
     const boolean = readAt(BOOLEAN, text, start)
     if (boolean !== '' && text.startsWith(quote, start + boolean.length)) continue
     const value = quote
       ? text.slice(start, findClosingQuote(text, quote, start))
-      : readAt(BARE_VALUE, text, start)
+      : header
+        ? readAt(HEADER_VALUE, text, start)
+        : readBareValue(text, start)
     end = start + value.length
-    yield [start, quote ? end : start + dropPunctuation(value).length]
+    const secret = quote ? value : dropPunctuation(value)
+    if (!token || !FENCING_TOKEN.test(secret)) yield [start, start + secret.length]
   }
+}
+
+function readBareValue(text: string, start: number): string {
+  const word = readAt(BARE_VALUE, text, start)
+  if (word.endsWith(';') || !/= {0,8}$/.test(text.slice(Math.max(0, start - 9), start))) return word
+  const end = start + word.length
+  AFTER_SETTING.lastIndex = start
+  const mayBeLast = AFTER_SETTING.test(text) && !/["'`][).,:]?$/.test(word)
+  const words = readAt(WORDS_BEFORE_SETTING, text, end)
+  return word + (words || (mayBeLast ? readAt(LAST_WORDS, text, end) : '')).trimEnd()
 }
 
 /** Returns the end of the text if the quote stays open. */
