@@ -62,10 +62,12 @@ export interface PickOptions {
 
 export const PICK_NAMES: Known<keyof PickOptions> = { key: true, exclude: true }
 
-/** Clock and random source. */
+/** What a balancer needs from its owner. */
 export interface BalancerDependencies {
   readonly clock: Clock
   readonly random: Random
+  /** Called when an instance has responded to a call, or has refused its connection. */
+  readonly onCall?: PickListener['onCall']
 }
 
 /** Balances the requests that are sent through one view of a service. */
@@ -104,6 +106,7 @@ export class Balancer {
     this.#pickListener = {
       clock: deps.clock,
       responses: new ResponseHistory(),
+      onCall: deps.onCall ?? (() => {}),
       onTargetChange: (target) => {
         if (target.ejection.isEjected || this.#ejected.has(target)) this.#regroup(target)
       },

@@ -23,6 +23,8 @@ export interface KnownInstance {
   readonly listing: 'registered' | 'missing' | 'vanished' | 'deleted'
   /** The result of its latest probe, or `taken` if another process has registered its address. */
   readonly presence: 'unknown' | 'listening' | 'foreign' | 'failed' | 'taken'
+  /** Whether its port has refused a call or a probe, and it has shown no sign of life since. */
+  readonly hasRefused?: boolean
 }
 
 /** Upper bound on the instances that are kept after they have left the store. */
@@ -114,7 +116,10 @@ export class KnownInstances {
   }
 
   /** Records what the caller has found out about an instance. */
-  observe(id: string, facts: Partial<Pick<KnownInstance, 'listing' | 'presence'>>): void {
+  observe(
+    id: string,
+    facts: Partial<Pick<KnownInstance, 'listing' | 'presence' | 'hasRefused'>>,
+  ): void {
     const known = this.find(id)
     if (known !== undefined) this.#set(id, { ...known, ...facts })
   }
@@ -185,7 +190,8 @@ export class KnownInstances {
 
   #mayKeep(known: KnownInstance): boolean {
     if (known.listing === 'registered') return true
-    if (known.presence === 'taken') return false
+    // The next program that listens on its port may be another one.
+    if (known.presence === 'taken' || known.hasRefused) return false
     return this.#recent.has(known.instance.id) || (known.listing !== 'deleted' && speaksHttp(known))
   }
 

@@ -14,6 +14,8 @@ export interface PickListener {
   readonly responses: ResponseHistory
   /** Called when the target may have been ejected or readmitted. */
   onTargetChange(target: BalancerTarget): void
+  /** Called when an instance has responded to a call, or has refused its connection. */
+  onCall(instance: Instance, hasRefused: boolean): void
   /** Whether another instance may be ejected, according to the option `shareMax`. */
   canEject(): boolean
 }
@@ -84,6 +86,7 @@ export class PickedInstance implements Disposable {
     if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
     else ejection.recordSuccess(this.#epoch, nowMs)
     this.#listener.onTargetChange(this.#target)
+    if (!hasFailed || isRefusal(error)) this.#listener.onCall(this.instance, hasFailed)
   }
 
   /**
@@ -110,6 +113,12 @@ export function isTimeout(reason: unknown): boolean {
     (one) =>
       readProperty(one, 'name') === 'TimeoutError' ||
       /timed? ?out|deadline/i.test(messageOf(one ?? '')),
+  )
+}
+
+function isRefusal(error: unknown): boolean {
+  return [error, readProperty(error, 'cause')].some(
+    (one) => readProperty(one, 'code') === 'ECONNREFUSED',
   )
 }
 

@@ -136,7 +136,9 @@ export class ServiceView {
     )
     const hasInvalidListener = () => this.events.has('invalid')
     this.#invalid = createFailureReporter(client, `An instance of '${name}'`, hasInvalidListener)
-    this.balancer = new Balancer(client, `the service '${name}'`, options)
+    const { clock, random } = client
+    const onCall = (one: Instance, hasRefused: boolean) => this.checks.recordCall(one, hasRefused)
+    this.balancer = new Balancer({ clock, random, onCall }, `the service '${name}'`, options)
     this.#cache = this.#openCache()
     this.checks = new InstanceChecks(shared, this.knownInstances, {
       name,

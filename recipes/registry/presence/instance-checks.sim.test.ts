@@ -119,25 +119,45 @@ test.each([
   expect(list(service)).toBe(later)
 })
 
-test.each(['refused', 'unreachable'] as const)(
-  'only the latest probe counts: %s',
-  async (result) => {
-    const a = await register('a')
-    const { service } = await open()
-    results.a = result
-    await loseLeases(a)
-    expect(list(service)).toBe('')
-    results.a = 'listening'
-    await sim.run(3_000)
-    expect(list(service)).toBe('a')
-  },
-)
+test.each([
+  ['refused', ''],
+  ['unreachable', 'a'],
+] as const)("after a probe was %s, one that connects lists '%s'", async (result, later) => {
+  const a = await register('a')
+  const { service } = await open()
+  results.a = result
+  await loseLeases(a)
+  expect(list(service)).toBe('')
+  results.a = 'listening'
+  await sim.run(3_000)
+  expect(list(service)).toBe(later)
+  sim.heal()
+  await sim.run(20_000)
+  expect(list(service)).toBe('a')
+})
+
+const REFUSED = new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } })
+
+test.each([
+  [[REFUSED], [], ''],
+  [[], [REFUSED], ''],
+  [[REFUSED, undefined], [], 'a'],
+])("calls with %j before it vanishes and %j after it leave '%s'", async (before, after, left) => {
+  const a = await register('a')
+  const { service } = await open()
+  for (const error of before) service.pick().done(error)
+  expect(list(service)).toBe('a')
+  await loseLeases(a)
+  for (const error of after) service.pick().done(error)
+  await sim.run(5_000)
+  expect(list(service)).toBe(left)
+})
 
 test('failed calls eject instances, but leave them listed', async () => {
   const [a] = [await register('a'), await register('b')]
   const { service } = await open({ protectThreshold: 0.5 })
   await loseLeases(a)
-  for (const error of [undefined, { code: 'ECONNREFUSED' }])
+  for (const error of [undefined, { code: 'ECONNRESET' }])
     for (let i = 0; i < 20; i++) service.pick().done(error)
   expect([list(service), service.ejected.length]).toEqual(['a,b', 1])
 })

@@ -15,6 +15,7 @@ import type { Timer } from '../../../client/index.js'
 import { runInCleanContext } from '../../../client/internal.js'
 import { waitAtMost } from '../../core/waiting/time-limit.js'
 import { mayBeVirtualHost } from '../host/http-addressing.js'
+import { hasSameAddress, type Instance } from '../instance.js'
 import { type KnownInstance, type KnownInstances, speaksHttp } from '../known-instances.js'
 import { waitForRenewal } from './lease-renewal.js'
 import type { SharedChecks } from './shared-checks.js'
@@ -73,6 +74,13 @@ export class InstanceChecks {
     this.#outageTimer = this.#shared.client.clock.after(OUTAGE_MS, () =>
       this.#probeRegistered(this.#known.storedIds.slice(0, OUTAGE_PROBES_MAX)),
     )
+  }
+
+  /** Records that an instance has responded to a call, or has refused its connection. */
+  recordCall(instance: Instance, hasRefused: boolean): void {
+    const known = this.#known.find(instance.id)
+    if (known === undefined || (known.hasRefused ?? false) === hasRefused) return
+    if (hasSameAddress(known.instance, instance)) this.#observe(instance.id, { hasRefused })
   }
 
   close(): void {
@@ -138,14 +146,14 @@ export class InstanceChecks {
 
   #probe({ instance }: KnownInstance): Stop {
     return this.#shared.probe(instance, (result) => {
-      const hasFailed = result === 'refused' || result === 'unreachable'
-      this.#observe(instance.id, { presence: hasFailed ? 'failed' : result })
+      if (result === 'refused') this.#observe(instance.id, { hasRefused: true })
+      else this.#observe(instance.id, { presence: result === 'unreachable' ? 'failed' : result })
     })
   }
 
   #probeStored({ instance }: KnownInstance): Stop {
     return this.#shared.probe(instance, (result) => {
-      if (result === 'refused') this.#observe(instance.id, { presence: 'failed' })
+      if (result === 'refused') this.#observe(instance.id, { presence: 'failed', hasRefused: true })
       if (result === 'foreign') this.#observe(instance.id, { presence: result })
     })
   }
@@ -155,7 +163,8 @@ export class InstanceChecks {
     const controller = new AbortController()
     const renewal = waitForRenewal(client, lease, controller.signal).then(async () => {
       if (presence === 'failed') await waitForRenewal(client, lease, controller.signal)
-      if (!controller.signal.aborted) this.#observe(instance.id, { presence: 'unknown' })
+      if (!controller.signal.aborted)
+        this.#observe(instance.id, { presence: 'unknown', hasRefused: false })
     })
     if (presence === 'taken') {
       const wait: Promise<unknown> = waitAtMost(client, renewal, RETURN_MS).then(() =>

@@ -11,7 +11,7 @@ function createCanary(
   return { name, description, patches, workload: 'discovery', seedsMax: 400 }
 }
 
-/** In this order, they break D1, D2, D3 twice, D4 twice, D5, D6 and D7 of `discovery-rules.ts`. */
+/** In this order, they break D1, D2, D3 twice, D4 three times, D5, D6 and D7 of `discovery-rules.ts`. */
 export const DISCOVERY_CANARIES: readonly Canary[] = [
   createCanary('failed-calls-unlist', 'Failed calls take an instance off the list.', [
     'balancer',
@@ -40,8 +40,13 @@ export const DISCOVERY_CANARIES: readonly Canary[] = [
   ]),
   createCanary('ended-instance-stays', 'A vanished instance stays although its probe has failed.', [
     'presence/instance-checks',
-    "hasFailed ? 'failed' : result",
-    "hasFailed ? 'listening' : result",
+    "'unreachable' ? 'failed' : result",
+    "'unreachable' ? 'listening' : result",
+  ]),
+  createCanary('refusal-is-forgotten', 'Another program gets the calls of a dead instance.', [
+    'presence/instance-checks',
+    'this.#known.observe(...facts);',
+    "this.#known.observe(facts[0], facts[1].hasRefused ? { presence: 'failed' } : facts[1]);",
   ]),
   createCanary('needless-probes', 'A caller probes instances that would get no requests.', [
     'presence/instance-checks',

@@ -50,6 +50,8 @@ export class Caller {
   readonly #probed = new Set<string>()
   /** The registered instances that it could pick before an outage. */
   readonly #lastList = new Set<string>()
+  /** The instances that have refused a probe or a call, and answered no call since. */
+  readonly #refused = new Set<string>()
   readonly #returned = new Set<string>()
   /** The views that broke a rule at the last check. */
   readonly #suspected = new Set<Service>()
@@ -69,11 +71,12 @@ export class Caller {
     this.#network = network
     this.#threshold = threshold
     const registry = new Registry(this.process.connect(endpoints), 'conclave/services')
-    registry.checks.dial = network.createDial(name, this.process.clock, (id, isMade) => {
+    registry.checks.dial = network.createDial(name, this.process.clock, (id, found) => {
       const history = this.#histories.get(id)
-      if (history !== undefined) history.isProbing = isMade === undefined
-      if (isMade === undefined) this.#probed.add(id)
-      else history?.probes.push(isMade)
+      if (history !== undefined) history.isProbing = found === undefined
+      if (found === undefined) this.#probed.add(id)
+      else history?.probes.push(typeof found === 'object')
+      if (found === 'refused') this.#refused.add(id)
     })
     const options = threshold > 0 ? { protectThreshold: threshold } : {}
     const names = [...plan.instances.map((_, i) => `service${i}`), GATEWAY_SERVICE]
@@ -167,6 +170,7 @@ export class Caller {
     if (listing === 'up')
       return facts(mayBeTaken || (state === 'ended' && probes === undefined) ? 'maybe' : 'yes')
     if (listing !== 'vanished' || rivals.some(([, other]) => other === 'up')) return facts('no')
+    if (this.#refused.has(id)) return facts('no')
     const isUncertain = mayBeTaken || isUnseen || !this.#told.has(listener)
     if (protocol === 'http') {
       const connects = typeof this.#network.reach(this.process.name, address) === 'object'
@@ -189,6 +193,8 @@ export class Caller {
       const found = this.#network.reach(this.process.name, picked.instance.address)
       const isAnswered = typeof found === 'object' && found.state === 'serving'
       const code = found === 'refused' ? 'ECONNREFUSED' : 'ETIMEDOUT'
+      if (found === 'refused') this.#refused.add(picked.instance.id)
+      else if (isAnswered) this.#refused.delete(picked.instance.id)
       picked.done(isAnswered ? undefined : { code })
     }
   }

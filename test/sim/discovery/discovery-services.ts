@@ -221,5 +221,7 @@ export class DiscoveryServices implements Services {
     else if (one.listener.front === 'none') this.#network.hosts.set(address, 'refused')
     await wait(random.pick([500, 3_000, 15_000]))
     if (random.chance(0.6)) this.#start(service === 'service0' ? 'service1' : 'service0', address)
+    // A program that is no service gets the port.
+    else if (random.chance(0.5)) this.#network.hosts.set(address, one.listener)
   }
 }

@@ -47,9 +47,13 @@ export class ServiceNetwork {
   /**
    * Returns a caller's way to open connections, which behave like those of TCP.
    *
-   * @param record gets undefined when a connection starts, and later whether it was made.
+   * @param record gets undefined when a connection starts, and later what it has met.
    */
-  createDial(caller: string, clock: Clock, record: (id: string, isMade?: boolean) => void): Dial {
+  createDial(
+    caller: string,
+    clock: Clock,
+    record: (id: string, found?: Destination) => void,
+  ): Dial {
     return ({ id, address }, onDial, onResult) => {
       const startMs = clock.now()
       let isOver = false
@@ -58,7 +62,7 @@ export class ServiceNetwork {
         const found = this.reach(caller, address)
         if (found === 'lost') return void clock.after(STEP_MS, step)
         isOver = true
-        record(id, found !== 'refused')
+        record(id, found)
         onResult(found === 'refused' ? found : 'listening')
       }
       record(id)
@@ -67,7 +71,7 @@ export class ServiceNetwork {
         step()
       })
       return () => {
-        if (!isOver && clock.now() - startMs >= TIMEOUT_MS) record(id, false)
+        if (!isOver && clock.now() - startMs >= TIMEOUT_MS) record(id, 'lost')
         isOver = true
       }
     }
