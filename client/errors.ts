@@ -157,16 +157,6 @@ export function invalidArgument(message: string, cause?: unknown): ConclaveError
   return new ConclaveError('invalid-argument', message, { cause })
 }
 
-/**
- * Makes an error an instance of a built-in class too, with that class's `name`. For errors that
- * programs already catch as a `TypeError`, a `RangeError` or a `SyntaxError`.
- */
-export function asBuiltIn(type: ErrorConstructor, error: ConclaveError): ConclaveError {
-  const { constructor: _, ...members } = Object.getOwnPropertyDescriptors(ConclaveError.prototype)
-  Object.setPrototypeOf(error, Object.create(type.prototype, members))
-  return Object.assign(error, { name: type.name })
-}
-
 /** Creates an error with the standard message for its code. */
 export function createError(code: AdvisedCode, options?: ConclaveErrorOptions): ConclaveError {
   return new ConclaveError(code, ADVICE[code], options)

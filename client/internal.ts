@@ -20,7 +20,7 @@ export {
 export { ClientMap } from './client-map.js'
 export { recognizeCopies, shareWithCopies } from './copies.js'
 export { describeValue } from './describe-value.js'
-export { asBuiltIn, invalidArgument } from './errors.js'
+export { invalidArgument } from './errors.js'
 export { getRunningClock, measureBlockedMs, onBlocked } from './host/blocked-time.js'
 export { getDelayClock, nextTurn, sleep, sleepInBackground } from './host/clock.js'
 export { ClientClock } from './host/clock-node.js'

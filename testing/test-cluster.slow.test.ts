@@ -284,7 +284,7 @@ describe('stopping a cluster', () => {
   })
 
   test('is not needed if the start failed', async () => {
-    await expect(startTestCluster({ size: 0 })).rejects.toThrow(RangeError)
+    await expect(startTestCluster({ size: 0 })).rejects.toThrow('from 1 to 9')
     await expect(startTestCluster({ electionTimeoutMs: 50 })).rejects.toThrow(/electionTimeoutMs/)
   })
 })

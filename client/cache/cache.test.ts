@@ -115,7 +115,7 @@ describe('a cache', () => {
     })
     await cache.ready()
     expect([times, cache.get('k/a')?.x, cache.get('k/a')?.x, times]).toEqual([0, 1, 1, 1])
-    expect(() => cache.get('k/b')).toThrow(SyntaxError)
+    expect(() => cache.get('k/b')).toThrow('is not JSON')
     expect(cache.size).toBe(2)
   })
 

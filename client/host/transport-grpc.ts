@@ -59,7 +59,7 @@ const RANDOM_ADDRESS = JSON.stringify({
 
 /** Transport over gRPC. */
 export class GrpcTransport implements Transport {
-  /** Opens a channel. @throws {TypeError} if the address is not valid. */
+  /** Opens a channel. @throws {ConclaveError} `invalid-argument` if the address is not valid. */
   connect(address: string, options: ChannelOptions = {}): Channel {
     return new RenewingChannel(() => openChannel(address, options))
   }

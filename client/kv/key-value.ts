@@ -1,7 +1,7 @@
 /** The key-value pairs that the client returns. */
 
 import { recognizeCopies } from '../copies.js'
-import { asBuiltIn, ConclaveError } from '../errors.js'
+import { ConclaveError } from '../errors.js'
 import { messageOf } from '../thrown-value.js'
 import type { KeyValue as WireKeyValue } from '../wire/generated/kv.js'
 import { describeKey, toText } from './bytes.js'
@@ -48,14 +48,14 @@ export class KeyValue {
   /**
    * Parses the value as JSON.
    *
-   * @throws {ConclaveError} `invalid-value`, which is also a `SyntaxError`.
+   * @throws {ConclaveError} `invalid-value`.
    */
   json<T = unknown>(): T {
     try {
       return JSON.parse(this.text()) as T
     } catch (cause) {
       const message = `The value of the key ${describeKey(this.key)} is not JSON: ${messageOf(cause)}`
-      throw asBuiltIn(SyntaxError, new ConclaveError('invalid-value', message, { cause }))
+      throw new ConclaveError('invalid-value', message, { cause })
     }
   }
 

@@ -70,7 +70,7 @@ export class PipelinedCalls implements Calls, PipelineStreamListener {
     const kind = this.#guarantees === UNARY ? undefined : findCallKind(method.path)
     if (kind === undefined || !canPipeline(method, request, options))
       return this.#connection.call(method, request, intent, options)
-    const response = new Promise<Response>((resolve, reject) => {
+    return new Promise<Response>((resolve, reject) => {
       this.#connection.assertOpen()
       const { signal } = options
       if (signal?.aborted) throw createAbortError(signal.reason)
@@ -88,12 +88,6 @@ export class PipelinedCalls implements Calls, PipelineStreamListener {
       })
       if (call.sizeBytes > CALLS_BYTES_MAX) call.fail(createTooLargeError(call.sizeBytes))
       else if (!this.#stream.add(call)) call.fail(createError('too-many-requests'))
-    })
-    if (intent !== 'read' || method.path !== KV.txn.path) return response
-    // A member of 0.6 takes a read with nested transactions for a write, but serves the unary call.
-    return response.catch((error: ConclaveError) => {
-      if (!error.message.includes('a write needs a sequence number')) throw error
-      return this.#connection.call(method, request, intent, options)
     })
   }
 

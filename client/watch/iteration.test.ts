@@ -54,7 +54,7 @@ test('an iteration that fails because there are listeners does not affect them',
   const { client } = createQuietClient()
   const watcher = client.watch('k').on('put', () => {})
   const batches = watcher.batches()
-  await expect(batches.next()).rejects.toThrow(TypeError)
+  await expect(batches.next()).rejects.toThrow('only one reader')
   await batches.return()
   await watcher.batches().return()
   expect(watcher.closed).toBe(false)

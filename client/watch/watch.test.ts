@@ -443,7 +443,7 @@ test('a watcher can be iterated only once', async () => {
   const watcher = client.watch('k')
   read(watcher)
   await flushPromises()
-  await expect(watcher.batches().next()).rejects.toThrow(TypeError)
+  await expect(watcher.batches().next()).rejects.toThrow('only one reader')
 })
 
 test('closing the client makes every watch fail with closed', async () => {

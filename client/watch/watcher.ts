@@ -1,6 +1,6 @@
 /** A watch, which the program reads by iterating over it or with listeners. */
 
-import { asBuiltIn, ConclaveError, createAbortError, createError } from '../errors.js'
+import { ConclaveError, createAbortError, createError } from '../errors.js'
 import type { Clock } from '../host/clock.js'
 import { queueMicrotask } from '../host/runtime/real-timers.js'
 import type { Known } from '../options/known-names.js'
@@ -167,8 +167,8 @@ export class Watcher implements AsyncIterable<WatchEvent>, AsyncDisposable {
    *   .on('delete', ({ kv }) => console.log(kv.keyString, 'is gone'))
    *   .on('error', (error) => console.error(error.code))
    *
-   * @throws {ConclaveError} `invalid-argument`.
-   * @throws {TypeError} if the watch is already being iterated.
+   * @throws {ConclaveError} `invalid-argument`; `failed-precondition` if the watch is already being
+   *   iterated.
    */
   on<K extends keyof WatcherEvents>(name: K, listener: Listener<WatcherEvents[K]>): this {
     checkListener(name, listener, WATCHER_EVENTS)
@@ -239,12 +239,9 @@ export class Watcher implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #claimReader(reader: 'iterator' | 'listeners'): void {
     if (this.#reader === 'listeners' && reader === 'listeners') return
     if (this.#reader !== 'none')
-      throw asBuiltIn(
-        TypeError,
-        new ConclaveError(
-          'failed-precondition',
-          'A watcher can have only one reader: a single iteration, or listeners. Create another watcher.',
-        ),
+      throw new ConclaveError(
+        'failed-precondition',
+        'A watcher can have only one reader: a single iteration, or listeners. Create another watcher.',
       )
     this.#reader = reader
     if (reader === 'listeners') queueMicrotask(() => this.#emitBuffered())

@@ -27,8 +27,7 @@ export interface Withdrawal {
 }
 
 /**
- * A {@link Withdrawal} that must also fit into a sliding window. It has no `take`, so a leader of
- * 0.6, which would not add it to the log, leaves the transaction as it is.
+ * A {@link Withdrawal} that must also fit into a sliding window.
  */
 export interface WindowWithdrawal extends Omit<Withdrawal, 'take'> {
   readonly permits: number

@@ -51,7 +51,7 @@ export class Candidate {
     return this.#kv.text()
   }
 
-  /** Returns the value parsed as JSON. @throws {SyntaxError} if it is not JSON. */
+  /** Returns the value parsed as JSON. @throws {ConclaveError} `invalid-value` if it is not JSON. */
   json<T = unknown>(): T {
     return this.#kv.json<T>()
   }

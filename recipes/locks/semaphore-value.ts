@@ -22,8 +22,7 @@ export interface PermitClaim {
 const CLAIM_START = '{ "permits":'
 
 /**
- * Encodes a claim as JSON. The texts sort by their permits, and before those of 0.6, which start
- * with `{"`.
+ * Encodes a claim as JSON. The texts sort by their permits, and before other JSON objects.
  */
 export function encodeClaim({ owner, permits, limit, granted }: PermitClaim): string {
   const count = String(permits).padStart(String(LIMIT_MAX).length)

@@ -14,7 +14,7 @@
  */
 
 import { ConclaveError } from '../../client/index.js'
-import { asBuiltIn, messageOf } from '../../client/internal.js'
+import { messageOf } from '../../client/internal.js'
 import { hostPort, type Instance, isMetadata, isStatus, isWeight } from './instance.js'
 
 /** Fields of the stored JSON. */
@@ -50,7 +50,7 @@ export function readInstance(name: string, id: string, text: string): Instance {
   try {
     parsed = JSON.parse(text)
   } catch (cause) {
-    throw asBuiltIn(SyntaxError, new ConclaveError('invalid-value', messageOf(cause), { cause }))
+    throw new ConclaveError('invalid-value', messageOf(cause), { cause })
   }
   if (typeof parsed !== 'object' || parsed === null)
     throw new ConclaveError('invalid-value', 'the value is not a JSON object')

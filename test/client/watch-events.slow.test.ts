@@ -132,7 +132,7 @@ subject('watch events', (server) => {
   test('a watcher can be read in only one way', async () => {
     const watcher = server.client.watch(`${server.keyPrefix}a`)
     watcher.on('put', () => {})
-    await expect(watcher[Symbol.asyncIterator]().next()).rejects.toThrow(TypeError)
+    await expect(watcher[Symbol.asyncIterator]().next()).rejects.toThrow('only one reader')
     watcher.close()
     expect(
       (await expectFailure(server.client.watch('k', { signal: AbortSignal.abort() }).created)).code,

@@ -11,7 +11,13 @@ import { byDepth, IS_FULL, sampleCases } from '../support/depth.js'
 import { startHolder } from '../support/processes/holder.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import type { QueueProgramSpec } from './queue-program.js'
-import { buildRelease, describeReleased, listReleases, type Release } from './released-build.js'
+import {
+  buildRelease,
+  describeReleased,
+  LAST_RELEASE,
+  listReleases,
+  type Release,
+} from './released-build.js'
 
 const HOUR_MS = 3_600_000
 const PROGRAM = 'dist/test/released/queue-program.js'
@@ -62,7 +68,7 @@ describeReleased('a queue', () => {
     return values
   }
 
-  const releases = byDepth<Release[]>(['0.2', '0.6'], listReleases('0.1-first'))
+  const releases = byDepth<Release[]>(['0.2', '0.6', LAST_RELEASE], listReleases('0.1-first'))
   test.each(releases)('revives a dead letter of %s for an enqueue', async (release) => {
     const name = `letter-${release}`
     const earlier = await openReleased(release, name, { attemptsMax: 1 })
@@ -83,7 +89,7 @@ describeReleased('a queue', () => {
     ;(worker.client as Client).close()
     await expireLeases(release)
 
-    // From 0.3 on, the first 1,000 of these go to the old keys, and the rest to today's.
+    // From 0.3 to 0.6, the first 1,000 of these go to the old keys, and the rest to today's.
     const producer = await openReleased(release, release)
     await producer.enqueue('delayed', { id: 'delayed', delayMs: HOUR_MS })
     const waiting = Array.from({ length: 1_200 }, (_, i) => ({
@@ -112,32 +118,26 @@ describeReleased('a queue', () => {
     expect(kvs.filter(({ lease }) => lease === 0n).map(({ keyString }) => keyString)).toEqual([])
   })
 
-  test('gets a dead letter of this version back in its own keys from 0.6', async () => {
-    await using queue = new Queue<string>(client, 'letter')
-    await queue.enqueue('x')
-    await (await queue.receive()).nack({ retry: false })
-    await queue.close()
-    await (await openReleased('0.6', 'letter')).dead.requeueAll()
-    expect(await client.kv.count('letter/v2/')).toBe(1)
-  })
-
   const deploys = [
-    ['0.6', 'today', 'producer'],
-    ['today', '0.6', 'consumer'],
-    ['0.6', 'today', 'consumer'],
-    ['today', '0.6', 'producer'],
+    [LAST_RELEASE, 'today', 'producer'],
+    ['today', LAST_RELEASE, 'consumer'],
+    [LAST_RELEASE, 'today', 'consumer'],
+    ['today', LAST_RELEASE, 'producer'],
   ] as const
   test.each(sampleCases(deploys, 2))(
     'loses no item in a deploy from %s to %s, %ss first',
     async (from, to, first) => {
       const queue = `${from}-${first}`
-      const dists = { '0.6': (await buildRelease('0.6')).dist, today: resolve('dist') }
+      const dists: Record<string, string> = {
+        [LAST_RELEASE]: (await buildRelease(LAST_RELEASE)).dist,
+        today: resolve('dist'),
+      }
       const read = async (kind: 'sent' | 'acked') =>
         (await client.kv.getAll(`${queue}-${kind}/`)).kvs
       let count = 0
       const start = async (role: QueueProgramSpec['role'], version: typeof from) => {
         const name = `${role}${count++}`
-        const spec = { dist: dists[version], endpoints: cluster.endpoints, role, queue, name }
+        const spec = { dist: dists[version]!, endpoints: cluster.endpoints, role, queue, name }
         const { kill } = await startHolder<QueueProgramSpec>(spec, PROGRAM)
         cleanups.push(kill)
         await waitFor(`the work of ${name}`, async () => {
@@ -154,7 +154,7 @@ describeReleased('a queue', () => {
         const killPrevious = kills[role]
         kills[role] = await start(role, to)
         await killPrevious()
-        // Without a dispatcher, a producer of 0.6 writes the old keys.
+        // A backlog grows while the queue has no dispatcher.
         await kills.consumer()
         await expireLeases(queue)
         const goal = (await read('sent')).length + 20

@@ -1,6 +1,6 @@
 /** Parses endpoint addresses. */
 
-import { asBuiltIn, invalidArgument } from '../../errors.js'
+import { invalidArgument } from '../../errors.js'
 import { describeAddresses } from '../text/hide-passwords.js'
 
 /** Parsed address. */
@@ -38,7 +38,7 @@ const TCP = /^(?:(https?):\/\/)?((?:\[[^\][/\s@]+\]|[^:/?#@[\]\s]+)(?::\d+)?)\/?
  * | `https://host:port` | `dns:host:port` | yes |
  * | `unix:///path`, `unix:path`, `unixs://…` | `unix:path` | `unixs` only |
  *
- * @throws {TypeError} if the address is not valid.
+ * @throws {ConclaveError} `invalid-argument` if the address is not valid.
  */
 export function parseAddress(address: string): GrpcAddress {
   const unix = /^(unixs?):(?:\/\/)?(.+)$/.exec(address)
@@ -55,11 +55,8 @@ export function parseAddress(address: string): GrpcAddress {
   const tcp = TCP.exec(address.replace(/^(https?:\/\/)?(?=:\d)/, '$1localhost'))
   const name = tcp === null ? '' : addDefaultPort(tcp[2]!)
   if (tcp === null || readPort(name) > PORT_MAX)
-    throw asBuiltIn(
-      TypeError,
-      invalidArgument(
-        `'${describeAddresses(address)}' is not a valid address. Use http://host:port, https://host:port, host:port or unix:///path, with IPv6 addresses in brackets.${address.includes('@') ? USER_ADVICE : ''}`,
-      ),
+    throw invalidArgument(
+      `'${describeAddresses(address)}' is not a valid address. Use http://host:port, https://host:port, host:port or unix:///path, with IPv6 addresses in brackets.${address.includes('@') ? USER_ADVICE : ''}`,
     )
   const host = name.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
   return {

@@ -27,7 +27,7 @@ const STORED_VALUES = new Map<unknown, string>([
 ])
 const OPTION_VALUES = new Map<unknown, unknown>([...STORED_VALUES].map(([a, b]) => [b, a]))
 const RETRY_OPTIONS = new Set(['attemptsMax', 'backoffMinMs', 'backoffMaxMs'])
-/** Nodes of 0.6 ignore this `graceMs`, and run the ticks that are at most a minute late. */
+/** The stored form of the default, since a record without a policy means `skip`. */
 const DEFAULT_CATCH_UP = { catchUp: 'all', windowMs: 60_000, graceMs: 86_400_000 }
 
 const fieldsCodec = json<Fields>()

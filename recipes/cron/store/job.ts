@@ -125,7 +125,7 @@ export interface CronJob<Data = unknown> {
    * late, or else the latest one, up to a day late.
    *
    * `graceMs` alone means `skip`, and `windowMs` alone means `one`. Without this option, a job with
-   * `runAtMs` or `runInMs` runs however late it is. Nodes of 0.6 apply only the default's first half.
+   * `runAtMs` or `runInMs` runs however late it is.
    */
   readonly catchUp?: CatchUp | undefined
   /** How late a tick may run with `catchUp: 'skip'`, in milliseconds. Default: 60,000. */

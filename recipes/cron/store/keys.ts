@@ -8,7 +8,7 @@
  * | `fence` | empty; written to cancel puts of jobs and runs that are still on their way | never |
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `history/<job>@dropped/<time>-<cause>` | ticks that did not run | with the runs after them |
- * | `history/<job>@dropped/standing/<kind>` | how the job stands (standing.ts); here, `remove` of 0.6 deletes it too | by `remove`; a failure also by a success |
+ * | `history/<job>@dropped/standing/<kind>` | how the job stands (standing.ts) | by `remove`; a failure also by a success |
  * | `jobs/<job>` | the job | by `remove` |
  * | `members/<node>` | a running node to which jobs are assigned | with its lease |
  * | `members/<node>+<lease>-<n>` | jobs that it has just declared | when its record lists them |

@@ -29,8 +29,6 @@ export interface MemberRecord {
   readonly sinceMs: number
   /** Its wall clock at the time of writing. Absent while it stands by. */
   readonly clock?: ClockReading
-  /** Nodes of 0.6 write an {@link AdditionRecord} only if every member has this field. */
-  readonly readsAdditions?: true
 }
 
 /** Jobs that a node has declared since it wrote its {@link MemberRecord}. */

@@ -5,7 +5,7 @@
  * A lane has up to three keys: its latest success, failure and missed ticks, by scheduled time. Each
  * value starts with that time, so the transaction that ends a run applies the rule without a read.
  *
- * Nodes of 0.6 write only the history and the counter. Readers therefore apply the same rule to the
+ * Releases up to 0.6 stored only the history and the counter. Readers therefore apply the same rule to the
  * newest run and the counter, and the pruner stores the result before it deletes a run.
  */
 

@@ -114,16 +114,8 @@ test('an item that changes during its move is delivered as it is then', async ()
   const values = consume(user)
   const send = await sim.settle(move)
   await putOld('a', 'after')
-  await putOld('b')
   await send()
-  await expectDelivery(values, ['after', 'b'])
-})
-
-test('a running dispatcher moves an item that appears', async () => {
-  const values = consume(sim.createUser('consumer'))
-  await sim.run(1_000)
-  await putOld('a')
-  await expectDelivery(values, ['a'])
+  await expectDelivery(values, ['after'])
 })
 
 test('an old item with the id of a newer one replaces it', async () => {

@@ -1,9 +1,8 @@
 /**
  * Moves items from the old keys `live/item/<id>` to the keys under `v2/`. Nothing moves them back.
  *
- * Versions 0.1 and 0.2 store all items there. Versions up to 0.6 store items there while the queue
- * has no dispatcher, and when they requeue an old dead letter. So a dispatcher migrates when it is
- * elected, and whenever an old key is written. A call that changes an item also moves it.
+ * Releases up to 0.6 have stored items there. A dispatcher migrates them when it is elected. A call
+ * that changes an item also moves it.
  *
  * Each move is one transaction on the condition that the old key is unchanged, and keeps the item's
  * revision. A migration can therefore stop at any point, or run twice at once.
@@ -28,7 +27,7 @@ const PAGE_KEYS = 1_024
  *
  * @throws {ConclaveError} `no-space`, or any other error that a retry cannot resolve.
  */
-export async function migrateItems(context: DispatcherContext): Promise<undefined> {
+export async function migrateItems(context: DispatcherContext): Promise<void> {
   const { client, keys, session } = context
   const options = { ...limitToSession(session), limit: PAGE_KEYS }
   for (let after: string | undefined; ;) {
@@ -68,8 +67,8 @@ async function createMoves(
 }
 
 /**
- * Moves an item as it is now, if it is still in its old key. Versions 0.1 and 0.2 cannot see the keys
- * under `v2/`, and may have reused the id of an item there. That counts as an upsert.
+ * Moves an item as it is now, if it is still in its old key. A store that both 0.2 and 0.3 have
+ * written can have one id in both layouts. That counts as an upsert.
  */
 async function resolveConflict(context: DispatcherContext, id: string): Promise<void> {
   const { client, keys, session } = context

@@ -169,7 +169,7 @@ class BatchRun implements PipelineOutcome {
     let answer: Uint8Array
     if (put) answer = encodePutAnswer(this.#report(call, applyPut(state, put)))
     else if (txn) {
-      // Clients of 0.6 number a read with nested transactions, and all members must apply it alike.
+      // A log of 0.6 can have a numbered read with nested transactions.
       if (isReadOnly(txn) && !isDeeperThan(txn, 0)) throw sessionErrors.numberedRead.error()
       if (!isChecked) checkTxn(txn, Number.POSITIVE_INFINITY)
       const response = this.#report(call, yield* applyTxn(state, txn, this.#step))

@@ -92,33 +92,6 @@ describeReleased('the jobs of a service', () => {
       expect(ticks).toEqual([...new Set(ticks)])
     })
 
-    test('keep their stored policy for late ticks until they are put again', async () => {
-      const [first, second] = await startBoth()
-      const open = async (version: typeof from, { client }: Coordinator) => {
-        const cron = new (await importRecipes(version)).Cron(client, 'late')
-        cleanups.push(() => cron.close())
-        return cron
-      }
-      const [writer, node] = [await open(from, first), await open(to, second)]
-      const ran: string[] = []
-      const schedule = `@at ${new Date(Date.now() - 300_000).toISOString()}`
-      for (const name of ['kept', 'again']) {
-        await writer.put({ name, schedule, handler: 'work' })
-        // As if the job had been put before five minutes of downtime.
-        const key = `cron/late/jobs/${name}`
-        const stored = (await first.client.kv.get(key))!.json<object>()
-        await first.client.kv.put(key, JSON.stringify({ ...stored, sinceMs: 1 }))
-      }
-      await node.put({ name: 'again', schedule, handler: 'work' })
-      // Either version takes what it lists.
-      for (const { job } of await node.jobs()) await node.put(job)
-      let handled = 0
-      node.on('missed', () => handled++).on('finished', () => handled++)
-      await node.handle('work', ({ job }) => ran.push(job)).start()
-      await waitFor('both ticks', () => handled === 2)
-      expect(ran).toEqual(to === 'today' ? ['again'] : [])
-    })
-
     test('obey the defaults of this version for triggers and attempts on either version', async () => {
       const apps = await startBoth()
       const [today, old] = to === 'today' ? [apps[1], apps[0]] : apps

@@ -1,7 +1,7 @@
 /** The rolling upgrade from the last release and the way back, as docs/operations/upgrade.md has them. */
 
 import { afterEach, beforeAll, expect, jest, test } from '@jest/globals'
-import { type Client, connect, op } from '../../../client/index.js'
+import { type Client, connect } from '../../../client/index.js'
 import { CheckedLoad } from '../../support/processes/checked-load.js'
 import {
   OUR_COMMAND,
@@ -63,16 +63,6 @@ describeReleased('a released version and this one', () => {
       await restart(leader, server, 'SIGTERM')
     }
     expect(await load.check(cluster.members)).toEqual([])
-  })
-
-  test('agree on a read with nested transactions', async () => {
-    await start(1, released)
-    await client.kv.put('k', 'v')
-    const { responses } = await client
-      .txn()
-      .then(op.txn({ success: [op.get('k')] }))
-      .commit()
-    expect(responses).toMatchObject([{ responses: [{ count: 1 }] }])
   })
 
   test('apply each write of a pipeline once, and a downgrade, in a mixed cluster', async () => {

@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { waitForAbort } from '../../../recipes/core/retry/abort.js'
 import type { Coordinator, Cron, JobHandler, JobOptions } from '../../../recipes/index.js'
+import { cleanups } from '../../support/cleanups.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
 import {
@@ -69,6 +70,35 @@ describeReleased('the jobs of a service', () => {
         )
       expect(await readStanding()).toEqual(['success', 'failure', 'timeout'])
     })
+  })
+
+  test.each([
+    ['0.6', ['again']],
+    ['0.7', ['again', 'kept']],
+  ] as const)('of %s keep their policy for late ticks until a new put', async (from, expected) => {
+    const cluster = await startMember('today')
+    const open = async (version: Version) => {
+      const { client } = await startService(version, cluster)
+      const cron = new (await importRecipes(version)).Cron(client, 'late')
+      cleanups.push(() => cron.close())
+      return { cron, kv: client.kv }
+    }
+    const [{ cron: writer, kv }, { cron: node }] = [await open(from), await open('today')]
+    const ran: string[] = []
+    const schedule = `@at ${new Date(Date.now() - 300_000).toISOString()}`
+    for (const name of ['kept', 'again']) {
+      await writer.put({ name, schedule, handler: 'work' })
+      // As if the job had been put before five minutes of downtime.
+      const key = `cron/late/jobs/${name}`
+      await kv.put(key, JSON.stringify({ ...(await kv.get(key))!.json<object>(), sinceMs: 1 }))
+    }
+    await node.put({ name: 'again', schedule, handler: 'work' })
+    for (const { job } of await node.jobs()) await node.put(job)
+    let handled = 0
+    node.on('missed', () => handled++).on('finished', () => handled++)
+    await node.handle('work', ({ job }) => ran.push(job)).start()
+    await waitFor('both ticks', () => handled === 2)
+    expect(ran.sort()).toEqual(expected)
   })
 
   describe.each(listBothWays('0.5'))('of %s, on %s', (from, to) => {

@@ -2,14 +2,14 @@
 
 import { expect, test } from '@jest/globals'
 import { Latch } from '../../../recipes/index.js'
-import { describeReleased, LAST_RELEASE } from '../released-build.js'
+import { describeReleased } from '../released-build.js'
 import { importRecipes, startMember, startService } from '../versions.js'
 
 describeReleased('a latch', () => {
-  test('that the last release has begun opens with the remaining id', async () => {
+  test('that 0.6 has begun opens with the remaining id', async () => {
     const cluster = await startMember('today')
-    const { client } = await startService(LAST_RELEASE, cluster)
-    const old = new (await importRecipes(LAST_RELEASE)).Latch(client, 'imports', 3)
+    const { client } = await startService('0.6', cluster)
+    const old = new (await importRecipes('0.6')).Latch(client, 'imports', 3)
     await old.countDown()
     await old.countDown({ id: 'customers' })
 

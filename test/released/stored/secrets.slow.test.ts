@@ -6,8 +6,8 @@ import { waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased, LAST_RELEASE } from '../released-build.js'
 import { listBothWays, startMember, startService } from '../versions.js'
 
-const OPEN = 'https://api/?a=s3cret GITHUB_TOKEN=s3cret Server=db;Password=my s3cret;'
-const HIDDEN = 'https://api/?a=*** GITHUB_TOKEN=*** Server=db;Password=***;'
+const OPEN = 'https://api/?a=s3cret GITHUB_TOKEN=s3cret Server=db;Password=my s3cret;Encrypt=true'
+const HIDDEN = 'https://api/?a=*** GITHUB_TOKEN=*** Server=db;Password=***;Encrypt=true'
 
 const openQueue = (app: Coordinator) => app.queue<number>('mails', { attemptsMax: 5 })
 const declareJob = (app: Coordinator) =>

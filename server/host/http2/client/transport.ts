@@ -48,7 +48,7 @@ export class Http2Transport implements Transport {
   /**
    * Opens a channel.
    *
-   * @throws {TypeError} if the address is not valid.
+   * @throws {ConclaveError} `invalid-argument` if the address is not valid.
    * @throws {Error} if the certificates or the key are not valid.
    */
   connect(address: string, options: ChannelOptions = {}): Channel {

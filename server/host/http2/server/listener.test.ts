@@ -278,5 +278,5 @@ test.each([
 })
 
 test.each(['', 'ftp://a', 'http://a/b', 'http://a b'])('the address %j is refused', (address) => {
-  expect(() => parseAddress(address)).toThrow(TypeError)
+  expect(() => parseAddress(address)).toThrow('not a valid address')
 })
