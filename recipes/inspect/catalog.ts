@@ -156,9 +156,11 @@ export class Catalog {
     const inScopes = (end: string) =>
       scopes.flatMap((one) => SUFFIXES.map((suffix) => `${one}/${end}${suffix}`))
     const others = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)
-    const ending = others.filter((path) =>
-      [path, this.toName(path)].some((one) => one.endsWith(`/${name}`)),
-    )
+    const ending = others.filter((path) => {
+      const shown = this.toName(path)
+      const bare = shown === path ? [] : [`/${shown.slice(0, -SEMAPHORE_SUFFIX.length)}`]
+      return [path, shown, ...bare].some((one) => one.endsWith(`/${name}`))
+    })
     return this.#keepFirst([...this.#encode(name).flatMap(inScopes), ...ending], inScopes(name))
   }
 

@@ -10,7 +10,7 @@ import type { Reader } from './reader.js'
 import type { Contender } from './summaries.js'
 
 /** A contender without its times. */
-export type Untimed = Omit<Contender, 'requestedMs' | 'sinceMs'>
+export type Untimed = Omit<Contender, 'requestedMs' | 'sinceMs' | 'isGrantUnknown'>
 
 /** The rule by which a lock is granted. */
 export interface LockRule {
@@ -28,10 +28,14 @@ export function findShape(path: string, kvs: readonly KeyValue[]): LockRule['sha
   return paths.has(`${path}/read`) || paths.has(`${path}/write`) ? 'rwlock' : 'exclusive'
 }
 
-/** Reads the permits of a semaphore. */
-export async function readLimit(reader: Reader, path: string): Promise<StoredLimit | undefined> {
+/** Reads the permits of a semaphore. @param revision Default: the reader's. */
+export async function readLimit(
+  reader: Reader,
+  path: string,
+  revision?: number,
+): Promise<StoredLimit | undefined> {
   const { limit } = new SemaphoreKeys(reader.client, path)
-  return limit.decode((await reader.read(limit.range)).kvs)
+  return limit.decode((await reader.read(limit.range, revision ? { revision } : {})).kvs)
 }
 
 /** @param kvs the oldest keys, oldest first. */

@@ -46,7 +46,12 @@ subject('listTerms', (server) => {
     await client.kv.compact(revision)
     await held.release()
     expect(await readAllTerms(client, toPath('b'))).toMatchObject([
-      { fencingToken: held.fencingToken, fromRevision: revision, toRevision: revision + 1 },
+      {
+        fencingToken: held.fencingToken,
+        fromRevision: revision,
+        toRevision: revision + 1,
+        isCut: true,
+      },
     ])
   })
 

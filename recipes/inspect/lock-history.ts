@@ -1,15 +1,19 @@
 /** Finds the earlier holders of a lock. */
 
 import type { KeyValue } from '../../client/index.js'
-import { findShape, type LockRule, markContenders, readLimit, type Untimed } from './contenders.js'
+import { hasCode } from '../core/errors.js'
+import { SemaphoreLimit } from '../locks/semaphore-limit.js'
+import { findShape, markContenders, type Untimed } from './contenders.js'
 import { findContenderPath } from './lock-search.js'
 import { OLDEST, type Reader } from './reader.js'
 import { replay, skipCompacted } from './replay.js'
 
 /** The period in which one contender held a lock. Times are undefined if unknown, as on etcd. */
 export interface Term extends Untimed {
-  /** The revision that granted the lock, or the first one searched if it was held then. */
+  /** The revision that granted the lock, or with `isCut` the first one searched. */
   readonly fromRevision: number
+  /** Whether the term may have begun before the searched history. */
+  readonly isCut: boolean
   /** The revision that ended the term. Undefined if it lasts. */
   readonly toRevision: number | undefined
   readonly fromMs: number | undefined
@@ -43,14 +47,13 @@ export async function listTerms(reader: Reader, path: string): Promise<Terms> {
   const { kvs } = await reader.read({ prefix }, { ...OLDEST, limit: 16 })
   // The terms of an exclusive lock end with its holder's, however long that has held it.
   const holder = findShape(path, kvs) === 'exclusive' ? kvs[0] : undefined
-  const limit = await readLimit(reader, path)
   let [spans, firstRevision, isLast]: [Span[], number, boolean] = [[], 0, reader.revision === 0]
   for (const window of WINDOWS) {
     if (isLast || spans.length > ITEMS_MAX) break
     const wanted = (holder?.createRevision ?? reader.revision) - window
     firstRevision = await skipCompacted(reader, prefix, wanted)
     isLast = firstRevision > wanted || firstRevision === 1
-    spans = await readSpans(reader, { path, limit }, firstRevision, holder)
+    spans = await readSpans(reader, path, firstRevision, holder)
   }
   const kept = spans.slice(-ITEMS_MAX).reverse()
   const times = await reader.readTimes(
@@ -58,24 +61,39 @@ export async function listTerms(reader: Reader, path: string): Promise<Terms> {
   )
   const items = kept.map((span) => ({
     ...span,
+    isCut: span.fromRevision === firstRevision && span.fencingToken < firstRevision,
     fromMs: times.get(span.fromRevision),
     toMs: span.toRevision === undefined ? undefined : times.get(span.toRevision),
   }))
-  const isCut = spans.length > ITEMS_MAX
-  const before = isCut ? kept.at(-1)!.fromRevision - 1 : isLast ? undefined : firstRevision
+  const isFull = spans.length > ITEMS_MAX
+  const before = isFull ? kept.at(-1)!.fromRevision - 1 : isLast ? undefined : firstRevision
   return { items, before, firstRevision, revision: reader.revision, isPartial: reader.isPartial }
 }
 
 /** Replays a lock's keys after the revision `from`. Returns one more span than a page has. */
 async function readSpans(
   reader: Reader,
-  { path, limit }: Omit<LockRule, 'shape'>,
+  path: string,
   from: number,
   last: KeyValue | undefined,
 ): Promise<Span[]> {
   const prefix = `${path}/`
   const keys = new Map<string, KeyValue>()
-  const add = (kv: KeyValue) => findContenderPath(kv) && keys.set(kv.keyString, kv)
+  const stored = new SemaphoreLimit(reader.client, path)
+  const limitKeys = [stored.key, `${stored.key}-option`]
+  const limits = new Map<string, KeyValue>()
+  const decodeLimit = () => {
+    try {
+      return stored.decode(limitKeys.flatMap((key) => limits.get(key) ?? []))
+    } catch (error) {
+      if (hasCode(error, 'invalid-value')) return undefined
+      throw error
+    }
+  }
+  const add = (kv: KeyValue) => {
+    if (findContenderPath(kv)) keys.set(kv.keyString, kv)
+    else if (limitKeys.includes(kv.keyString)) limits.set(kv.keyString, kv)
+  }
   const spans: Span[] = []
   let open = new Map<string, Span>()
   const update = (revision: number) => {
@@ -83,11 +101,9 @@ async function readSpans(
     for (const kv of keys.values())
       if (oldest.push(kv) === HOLDERS_MAX || findContenderPath(kv) === path) break
     const held = new Map<string, Span>()
-    for (const one of markContenders(
-      reader,
-      { path, limit, shape: findShape(path, oldest) },
-      oldest,
-    )) {
+    const shape = findShape(path, oldest)
+    const limit = shape === 'semaphore' ? decodeLimit() : undefined
+    for (const one of markContenders(reader, { path, shape, limit }, oldest)) {
       if (one.state !== 'holding') continue
       const id = `${one.fencingToken}/${one.key}`
       const span = open.get(id) ?? { ...one, fromRevision: revision, toRevision: undefined }
@@ -98,11 +114,16 @@ async function readSpans(
     open = held
     return !open.has(`${last?.createRevision}/${last?.keyString}`)
   }
-  const start = await reader.read({ prefix }, { ...OLDEST, revision: from, limit: CONTENDERS_MAX })
-  for (const kv of start.kvs) add(kv)
+  const start = await reader.readMany([
+    [{ prefix }, { ...OLDEST, revision: from, limit: CONTENDERS_MAX }],
+    [stored.range, { revision: from }],
+  ])
+  for (const kv of start.flatMap(({ kvs }) => kvs)) add(kv)
   if (!update(from)) return spans
   const isComplete = await replay(reader, prefix, from, (events, revision) => {
-    for (const { type, kv } of events) type === 'put' ? add(kv) : keys.delete(kv.keyString)
+    for (const { type, kv } of events)
+      if (type === 'put') add(kv)
+      else if (!keys.delete(kv.keyString)) limits.delete(kv.keyString)
     return update(revision)
   })
   // A term whose end has not been read must not look as if it lasts.

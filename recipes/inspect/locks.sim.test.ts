@@ -1,34 +1,112 @@
 /** The age of a lock, the cost of finding it, and what else is listed as one. */
 
 import { expect, jest, test } from '@jest/globals'
-import { op } from '../../client/index.js'
+import { type Client, op } from '../../client/index.js'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
+import { readFindingLines } from '../../test/support/simulated-cluster/findings.js'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
-import { Inspector, Mutex } from '../index.js'
+import { Inspector, Mutex, RWLock, Semaphore } from '../index.js'
 import { listWork } from './instance-work.js'
 import { Reader } from './reader.js'
 
-test('a holder that has waited holds the lock since the release before it', async () => {
+type Acquire = () => Promise<{ release(): Promise<unknown> }>
+
+/** Each step makes a contender ask, releases the one with that index, or changes a limit. */
+const HISTORIES: Record<
+  string,
+  (connect: () => Client) => (Acquire | number | { run(): Promise<unknown> })[]
+> = {
+  mutex(connect) {
+    const take = () => new Mutex(connect(), 'm').acquire()
+    return [take, take, take, 0, 1]
+  },
+  'read-write lock'(connect) {
+    const read = () => new RWLock(connect(), 'm').read.acquire()
+    const write = () => new RWLock(connect(), 'm').write.acquire()
+    return [read, write, read, read, 0, 1, read, 2, write]
+  },
+  semaphore(connect) {
+    const open = () => new Semaphore(connect(), 'm', { limit: 3 })
+    const take = (permits: number) => () => open().acquire({ permits })
+    const raise = { run: () => open().setLimit(5) }
+    return [take(1), take(2), take(1), take(1), take(2), take(1), 1, 0, raise, 2]
+  },
+}
+
+test.each(Object.keys(HISTORIES))('each holder of a %s holds it since its grant', async (kind) => {
   const sim = await RecipeSimulation.start()
   try {
-    const [a, b] = [sim.worker('a').client, sim.worker('b').client]
-    const first = await sim.settle(new Mutex(a, 'm').acquire())
-    const second = new Mutex(b, 'm').acquire()
-    const requestedMs = a.clock.wall()
-    const work = async () => {
-      for (let i = 0; i < 4; i++) {
-        await sim.run(3_000)
-        await sim.settle(a.kv.put('other', 'x'))
-      }
+    const { client } = sim.worker('a')
+    const inspector = new Inspector(client)
+    const holds: ReturnType<Acquire>[] = []
+    const held = new Map<number, { requestedMs: number; sinceMs: number }>()
+    for (const step of HISTORIES[kind]!(() => sim.worker(`w${holds.length}`).client)) {
+      if (typeof step === 'function') {
+        const [i, requestedMs] = [holds.length, client.clock.wall()]
+        holds.push(step())
+        holds[i]!.then(
+          () => held.set(i, { requestedMs, sinceMs: client.clock.wall() }),
+          () => {},
+        )
+      } else if (typeof step === 'object') await sim.settle(step.run())
+      else await sim.settle(holds[step]!.then((one) => held.delete(step) && one.release()))
+      await sim.run(4_000)
+      await sim.settle(client.kv.put('other', ''))
+      await sim.run(4_000)
+      const { holders } = await sim.settle(inspector.lock('m'))
+      const near = (ms: number) => expect.closeTo(ms, -3.5)
+      expect(holders).toMatchObject(
+        [...held]
+          .sort(([a], [b]) => a - b)
+          .map(([, one]) => ({ requestedMs: near(one.requestedMs), sinceMs: near(one.sinceMs) })),
+      )
+      expect(holders.filter((one) => one.isGrantUnknown)).toEqual([])
+      expect((await sim.settle(inspector.locks())).items[0]!.holders).toEqual(holders)
     }
-    await work()
-    await sim.run(3_000)
+    await sim.settle(client.kv.compact((await sim.settle(client.kv.put('other', ''))).revision))
+    for (const one of (await sim.settle(inspector.lock('m'))).holders)
+      expect(one).toMatchObject({ isGrantUnknown: true, sinceMs: one.requestedMs })
+  } finally {
+    await sim.stop()
+  }
+})
+
+test('doctor counts a hold from its grant, and says if it knows only a bound', async () => {
+  const sim = await CoordinatorSimulation.start()
+  try {
+    const { app } = sim.createInstance('a')
+    const { kv } = app.client
+    const doctor = () => sim.settle(readFindingLines(app.client))
+    const semaphore = app.semaphore('uploads', { limit: 1 })
+    const first = await sim.settle(semaphore.acquire())
+    const second = semaphore.acquire({ waitMs: Number.POSITIVE_INFINITY })
+    await sim.run(330_000)
     await sim.settle(first.release().then(() => second))
-    const grantedMs = a.clock.wall()
-    await work()
-    const [holder] = (await sim.settle(new Inspector(a).lock('m'))).holders
-    expect(Math.abs(holder!.requestedMs! - requestedMs)).toBeLessThan(1_500)
-    expect(Math.abs(holder!.sinceMs! - grantedMs)).toBeLessThan(1_500)
+    expect(await doctor()).toEqual([])
+    await sim.settle(kv.compact((await sim.settle(kv.put('other', ''))).revision))
+    expect(await doctor()).toEqual([expect.stringContaining('held for up to 5m')])
+  } finally {
+    await sim.stop()
+  }
+})
+
+test('doctor does not take the end of an earlier hold for its whole length', async () => {
+  const sim = await CoordinatorSimulation.start()
+  try {
+    const { app } = sim.createInstance('a')
+    const { kv } = app.client
+    const long = await sim.settle(app.lock('report'))
+    await sim.run(20_000)
+    await sim.settle(kv.compact((await sim.settle(kv.put('other', ''))).revision))
+    await sim.settle(long.release())
+    for (const _ of [1, 2, 3]) await sim.settle(app.lock('report', () => {}))
+    await sim.settle(app.lock('report'))
+    sim
+      .createInstance('b')
+      .app.lock('report', { waitMs: 60_000 })
+      .catch(() => {})
+    await sim.run(20_000)
+    expect(await sim.settle(readFindingLines(app.client))).toEqual([])
   } finally {
     await sim.stop()
   }

@@ -3,11 +3,11 @@
 import { ConclaveError, compare, op } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
 import { ONCE_SUFFIX } from '../coordinator/keys.js'
-import { hasCode } from '../core/errors.js'
 import { toMarkerRange } from '../core/session/key-fence.js'
 import { SemaphoreKeys } from '../locks/semaphore-keys.js'
 import { Catalog, type Listed, type Slice, take } from './catalog.js'
 import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'
+import { findGrants } from './grants.js'
 import {
   findContenderPath,
   findScopedPath,
@@ -30,6 +30,8 @@ interface LockState {
 const LISTED_CONTENDERS_MAX = 100
 const SEMAPHORES_MAX = 100
 const CONTENDERS_MAX = 1_000
+/** Upper bounds on the holders of a lock whose grants are searched for. One that waited costs up to 60 reads. */
+const TIMED_HOLDERS_MAX = { list: 10, single: 100 }
 
 /** The locks, or the elections. */
 export class LockReader {
@@ -60,12 +62,12 @@ export class LockReader {
     const states = (await this.#readStates(paths, LISTED_CONTENDERS_MAX)).filter(
       ({ kind, count }) => count > 0 && (this.#kind === 'lock' || kind.endsWith('leader')),
     )
-    return { items: await this.#summarize(states), next }
+    return { items: await this.#summarize(states, TIMED_HOLDERS_MAX.list), next }
   }
 
   async get(name: string): Promise<LockSummary> {
     const states = await this.#readStates([await this.#catalog.resolve(name)], CONTENDERS_MAX)
-    return (await this.#summarize(states))[0]!
+    return (await this.#summarize(states, TIMED_HOLDERS_MAX.single))[0]!
   }
 
   /** Deletes a holder's key, unless it has been replaced. Returns whether it did. */
@@ -144,55 +146,34 @@ export class LockReader {
     return { path, kind: this.#catalog.isCoordinated(path) ? own : other, contenders, count }
   }
 
-  async #summarize(states: readonly LockState[]): Promise<LockSummary[]> {
+  /** @param timedMax upper bound on the holders of each lock whose grants are searched for. */
+  async #summarize(states: readonly LockState[], timedMax: number): Promise<LockSummary[]> {
+    const reader = this.#reader
     const tokens = states.flatMap(({ contenders }) => contenders.map((one) => one.fencingToken))
-    const times = await this.#reader.readTimes(tokens)
-    const grants = await Promise.all(
-      states.map(({ path, kind, contenders: [first] }) =>
-        first && times.get(first.fencingToken) && kind !== 'rwlock' && kind !== 'semaphore'
-          ? this.#findGrant(path, first.fencingToken)
-          : undefined,
-      ),
-    )
-    const grantTimes = await this.#reader.readTimes(grants.filter((one) => one !== undefined))
-    return states.map(({ path, kind, contenders, count }, i) => {
-      const timed = contenders.map((one, place): Contender => {
-        const requestedMs = times.get(one.fencingToken)
-        const grantedMs = place === 0 ? grantTimes.get(grants[i] ?? 0) : undefined
-        return withToJson({ ...one, requestedMs, sinceMs: grantedMs ?? requestedMs })
-      })
+    const times = await reader.readTimes(tokens)
+    const searches = states.map(async ({ path, kind, contenders }) => {
+      const shape = kind === 'rwlock' || kind === 'semaphore' ? kind : 'exclusive'
+      const holders = contenders
+        .filter(({ state, fencingToken }) => state === 'holding' && times.get(fencingToken))
+        .slice(0, timedMax)
+      const revisions = await findGrants(reader, { path, shape }, holders)
+      return holders.flatMap((one, i) => (revisions[i] ? [[one, revisions[i]] as const] : []))
+    })
+    const grants = new Map((await Promise.all(searches)).flat())
+    const handOvers = await reader.readTimes([...grants.values()].filter((one) => !times.has(one)))
+    const addTimes = (one: Untimed): Contender => {
+      const [requestedMs, grant = 0] = [times.get(one.fencingToken), grants.get(one)]
+      const grantedMs = grant === 0 ? undefined : (times.get(grant) ?? handOvers.get(grant))
+      const isGrantUnknown = one.state === 'holding' && requestedMs !== undefined && !grantedMs
+      const sinceMs = grantedMs ?? requestedMs
+      return withToJson({ ...one, requestedMs, sinceMs, ...(isGrantUnknown && { isGrantUnknown }) })
+    }
+    return states.map(({ path, kind, contenders, count }) => {
+      const timed = contenders.map(addTimes)
       const holders = timed.filter(({ state }) => state === 'holding')
       const waiters = timed.filter(({ state }) => state === 'waiting')
       const name = this.#catalog.toName(path)
       return { name, path, kind, holders, waiters, waiting: count - holders.length }
     })
-  }
-
-  /**
-   * Bisects the history for the revision that deleted the last key in front of a holder. Returns
-   * undefined if the holder did not wait, or that revision has been compacted.
-   */
-  async #findGrant(path: string, token: number): Promise<number | undefined> {
-    const reader = this.#reader
-    const older = { maxCreateRevision: token - 1, limit: 1 }
-    const probe = async (revision: number) => {
-      try {
-        const { kvs } = await reader.listKeys({ prefix: `${path}/` }, { ...older, revision })
-        return kvs.length > 0 ? 'waiting' : 'holding'
-      } catch (error) {
-        if (hasCode(error, 'compacted')) return 'compacted'
-        throw error
-      }
-    }
-    let [low, high] = [token, reader.pastRevision ?? reader.latestRevision]
-    let atLow = await probe(low)
-    if (atLow === 'holding') return undefined
-    while (high - low > 1) {
-      const middle = Math.floor((low + high) / 2)
-      const state = await probe(middle)
-      if (state === 'holding') high = middle
-      else [low, atLow] = [middle, state]
-    }
-    return atLow === 'waiting' ? high : undefined
   }
 }

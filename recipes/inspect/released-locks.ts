@@ -7,7 +7,6 @@ import { WINDOWS } from './lock-history.js'
 import { findDeletedPath } from './lock-search.js'
 import type { Reader } from './reader.js'
 import { replay, skipCompacted } from './replay.js'
-import { SEMAPHORE_SUFFIX } from './semaphores.js'
 
 type Kind = 'lock' | 'leader'
 
@@ -37,9 +36,11 @@ export async function resolveFreeLock(reader: Reader, kind: Kind, name: string) 
   const names = createCatalog(reader, kind, new Map())
   const describe = (path: string) => ({ name: names.toName(path), path })
   if (name.startsWith('./')) return describe(name.slice(2))
-  const folder = name.endsWith(SEMAPHORE_SUFFIX) ? 'semaphores' : (`${kind}s` as const)
+  const { locks, semaphores, leaders } = reader.coordinatorKeys
+  const folders = kind === 'lock' ? [locks, semaphores] : [leaders]
   for (const window of WINDOWS) {
-    const released = await findReleased(reader, reader.coordinatorKeys[folder], window)
+    const found = await Promise.all(folders.map((folder) => findReleased(reader, folder, window)))
+    const released = new Map(found.flatMap((one) => [...one]))
     try {
       return describe(await createCatalog(reader, kind, released).resolve(name))
     } catch (error) {

@@ -24,11 +24,13 @@ export interface InspectorPage<T> {
 export interface Contender extends Participant {
   /** When it asked for the lock. Undefined if unknown, as on etcd. */
   readonly requestedMs: number | undefined
-  /**
-   * When a holder got the lock. The same as `requestedMs` for waiters, for read-write locks and
-   * semaphores, and if the hand-over has been compacted.
-   */
+  /** When a holder got the lock. For a waiter, and with `isGrantUnknown`, the same as `requestedMs`. */
   readonly sinceMs: number | undefined
+  /**
+   * Set if a holder may have got the lock later than `sinceMs`: the history has been compacted, or
+   * the holder is not among the first 100 of a single lock, or the first 10 in a list.
+   */
+  readonly isGrantUnknown?: true
   /** Set for a read-write lock. */
   readonly access?: 'read' | 'write'
   /** Set for a semaphore. */

@@ -2,7 +2,7 @@
 
 import { DROP_CAUSES, type DroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { QueueLimits } from '../queue/store/limits.js'
-import type { JobSummary } from './summaries.js'
+import type { Contender, JobSummary } from './summaries.js'
 
 const UNITS = [
   ['d', 86_400],
@@ -26,6 +26,15 @@ export function formatWhen(timeMs: number | undefined, nowMs: number): string {
   if (timeMs === undefined || !Number.isFinite(timeMs)) return 'unknown'
   if (Math.abs(timeMs - nowMs) < 1_000) return 'now'
   return timeMs < nowMs ? `${formatSpan(nowMs - timeMs)} ago` : `in ${formatSpan(timeMs - nowMs)}`
+}
+
+/** Formats since when a contender has held a lock or waited for it, such as `at most 3m ago`. */
+export function formatSince(
+  { sinceMs, isGrantUnknown }: Pick<Partial<Contender>, 'sinceMs' | 'isGrantUnknown'>,
+  nowMs: number,
+): string {
+  const when = formatWhen(sinceMs, nowMs)
+  return isGrantUnknown && when.endsWith(' ago') ? `at most ${when}` : when
 }
 
 /** Formats a number with its noun, such as `1 item` or `2 items`. */

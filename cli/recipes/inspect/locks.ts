@@ -5,7 +5,7 @@ import {
   type Contender,
   countOf,
   formatFailure,
-  formatWhen,
+  formatSince,
   hasCode,
   type InspectorPage,
   type LockSummary,
@@ -90,7 +90,7 @@ function toColumns(title: string): Columns<LockSummary> {
     KIND: ({ kind }) => kind,
     [title]: ({ holders: [first, ...others] }) =>
       first && `${nameOwner(first)}${others.length > 0 ? ` and ${others.length} more` : ''}`,
-    SINCE: ({ holders: [first] }, nowMs) => first && formatWhen(first.sinceMs, nowMs),
+    SINCE: ({ holders: [first] }, nowMs) => first && formatSince(first, nowMs),
     TOKEN: ({ holders: [first] }) => first?.fencingToken,
     WAITING: ({ waiting }) => waiting,
   }
@@ -101,7 +101,7 @@ function describe(inspection: Inspection, lock: LockSummary): View {
   const table = inspection.tabulate([...holders, ...waiters], {
     STATE: ({ state, access, permits }) => [state, access ?? permits].join(' ').trim(),
     OWNER: ({ owner }) => shorten(owner),
-    SINCE: ({ sinceMs }, nowMs) => formatWhen(sinceMs, nowMs),
+    SINCE: formatSince,
     TOKEN: ({ fencingToken }) => fencingToken,
     LEASE: ({ leaseId }) => (leaseId === 0n ? 'none' : formatLeaseId(leaseId)),
   })

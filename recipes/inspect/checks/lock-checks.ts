@@ -25,7 +25,13 @@ export async function readUsualHolds(
   )
   for (const { path } of suspects.slice(0, HISTORIES_MAX)) {
     const { items } = await listTerms(reader, path)
-    const spans = items.flatMap(({ fromMs, toMs }) => (fromMs && toMs ? [toMs - fromMs] : []))
+    // A term that began before the search has lasted no longer than since its request.
+    const asked = await reader.readTimes(
+      items.flatMap((one) => (one.isCut ? one.fencingToken : [])),
+    )
+    const spans = items.flatMap(({ fromMs, toMs, fencingToken }) =>
+      fromMs && toMs ? [toMs - (asked.get(fencingToken) ?? fromMs)] : [],
+    )
     if (spans.length >= EARLIER_TERMS_MIN) usual.set(path, Math.max(...spans))
   }
   return usual
@@ -39,7 +45,7 @@ export function checkLock(lock: LockSummary, nowMs: number, usualMs?: number): V
   const usual = usualMs === undefined ? '' : ` Earlier holders took at most ${formatSpan(usualMs)}.`
   return {
     severity: 'warning',
-    problem: `held for ${formatSpan(heldMs)}`,
+    problem: `held for ${lock.holders[0]!.isGrantUnknown ? 'up to ' : ''}${formatSpan(heldMs)}`,
     detail: `${owner} holds it, with ${countOf(lock.waiting, 'waiter')}.${usual}`,
     remedy:
       "Restart the holder if it hangs, and give the call a handlerTimeoutMs. 'conclave locks <lock>' shows it.",
