@@ -23,7 +23,8 @@ const FORGET_HINT = 'To remove a service without instances, run: conclave servic
 
 const SERVICES: Columns<ServiceSummary> = {
   SERVICE: ({ name }) => name,
-  UP: ({ up, instances }) => `${up}/${instances}`,
+  UP: ({ up, instances, workers, unserved }) =>
+    `${up + workers}/${instances + workers}${workers && unserved.length ? ', not registered' : ''}`,
   VERSIONS: ({ versions }) =>
     versions.map(({ version, instances }) => `${version || 'none'} (${instances})`).join(', '),
   WORKERS: ({ workers }) => workers || undefined,
