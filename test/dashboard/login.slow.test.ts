@@ -5,12 +5,12 @@ import type { Page } from 'playwright-core'
 import type { Credentials } from '../../client/index.js'
 import { createDashboard } from '../../dashboard/index.js'
 import { cleanups } from '../support/cleanups.js'
-import { findDefects, findRow } from '../support/dashboard/browser.js'
+import { confirm, findDefects, findRow } from '../support/dashboard/browser.js'
 import { listen } from '../support/dashboard/listen.js'
 import { connectTo } from '../support/processes/tool-commands.js'
 import { addUsers, call } from './call.js'
 import { holdLock } from './hold-lock.js'
-import { logIn } from './looks.js'
+import { logIn, press } from './looks.js'
 import { describeShop, type ShopBed } from './use-shop.js'
 
 jest.setTimeout(120_000)
@@ -102,6 +102,33 @@ function declare({ shop, open }: ShopBed): void {
     expect(await page.locator('body').innerHTML()).not.toContain('ledger')
     await logIn(page, 'root')
     await page.getByRole('button', RELEASE).waitFor()
+  })
+
+  test('a draft returns after its user has logged in again, and not for another user', async () => {
+    const { root, url } = await start()
+    await root.kv.put('tenant/secret', 'old')
+    await root.auth.enable()
+    const page = await open('keys?name=tenant/secret', { url })
+    await logIn(page, 'tenant')
+    const loseLoginWithDraft = async () => {
+      await press(page, 'Edit')
+      await page.locator('textarea').fill('hunter2')
+      await page.getByRole('checkbox').check()
+      const token = await page.evaluate<string>('localStorage["conclave:/:session"]')
+      await call(`${url}api/logOut`, { token, body: {} })
+      await page.getByLabel('Password').waitFor()
+    }
+    await loseLoginWithDraft()
+    await logIn(page, 'tenant')
+    await page.getByRole('checkbox', { checked: true }).waitFor()
+    await confirm(page, 'Save')
+    expect((await root.kv.get('tenant/secret'))?.text()).toBe('hunter2')
+
+    await loseLoginWithDraft()
+    await page.getByText('Your draft returns after you log in as tenant.').waitFor()
+    await logIn(page, 'root')
+    await page.getByRole('region', { name: 'Value' }).waitFor()
+    expect(await page.getByRole('dialog').count()).toBe(0)
   })
 
   test('a user with one prefix sees and changes only that', async () => {

@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { describeValue, invalidArgument } from '../../../client/internal.js'
 import type { Params } from '../params.js'
+import { hasControlCharacters } from './control-characters.js'
 
 /** A longer key does not fit into an address. */
 export const KEY_BYTES_MAX = 2_048
@@ -21,7 +22,7 @@ export interface Encoded {
 export function encode(bytes: Uint8Array, bytesMax = KEY_BYTES_MAX): Encoded {
   const shown = Buffer.from(bytes.subarray(0, bytesMax))
   const text = shown.toString()
-  const isHex = !isUtf8(bytes) || /[^\P{Cc}\t\r\n]/u.test(text)
+  const isHex = !isUtf8(bytes) || hasControlCharacters(text)
   return { text: isHex ? shown.toString('hex') : text, isHex, isCut: bytes.length > bytesMax }
 }
 

@@ -1,59 +1,29 @@
 /** Buttons that change the cluster, and the dialog in which they ask first. */
 
-import { signal, useSignal } from '@preact/signals'
-import type { ComponentChildren } from 'preact'
+import { useSignal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { type ActionName, type ApiError, post } from '../state/api.js'
-import { actionCount, refresh } from '../state/live-query.js'
+import type { ApiError } from '../state/api.js'
 import { notify } from '../state/notices.js'
 import { useIsAllowed } from '../state/rights.js'
-import { past, type Values } from '../state/route.js'
+import { past } from '../state/route.js'
+import { useStatus } from '../state/status.js'
 import { escapeText } from '../text/format.js'
-import { Command, type CommandWords } from './code.js'
+import { type ActionProps, AskedAction, asked, type Inputs, runAction } from './asked-action.js'
+import { Command } from './code.js'
 import { Dialog } from './dialog.js'
 import { Name } from './inline.js'
 import { Callout } from './layout.js'
 
-type Inputs = Readonly<Record<string, string>>
-
-/** An action on one object. */
-export interface ActionProps {
-  /** A verb, such as `Release`. */
-  label: string
-  /** The verb on the button of the dialog. Default: `label`. */
-  submitLabel?: string
-  action: ActionName
-  params: Values
-  /** Asks first. It names the object, such as `Release the lock 'a'?`. */
-  question?: string
-  /** Below the question: the consequences, and inputs whose values are added to `params` by name. */
-  children?: ComponentChildren
-  /** Converts the values of the inputs. An error that it throws is shown. */
-  toParams?: (inputs: Inputs) => Values
-  /** Returns a question about the inputs, which the visitor must confirm as well. */
-  findDoubt?: (inputs: Inputs) => string | undefined
-  isDestructive?: boolean
-  command?: CommandWords | ((inputs: Inputs) => CommandWords)
-  onDone?: () => void
-}
-
-/** The action as it was when its button was pressed. Newer data changes neither text nor target. */
-const asked = signal<ActionProps | undefined>(undefined)
-
-const close = () => {
-  asked.value = undefined
-}
-addEventListener('hashchange', close)
-
 /** A button for an action. It is hidden if the visitor may not use it, and off while looking back. */
 export function Action(props: ActionProps) {
   const isBusy = useSignal(false)
+  const { username } = useStatus()
   if (!useIsAllowed(props.action, props.params)) return null
   const press = async () => {
-    if (props.question !== undefined) asked.value = props
+    if (props.question !== undefined) asked.value = new AskedAction(props, username)
     else if (!isBusy.value) {
       isBusy.value = true
-      await run(props, {}).catch((error: ApiError) => notify(error.message, true))
+      await runAction(props, {}).catch((error: ApiError) => notify(error.message, true))
       isBusy.value = false
     }
   }
@@ -73,55 +43,46 @@ export function Action(props: ActionProps) {
 
 /** The dialog of the action that is being asked about. The frame renders it. */
 export function ActionDialog() {
-  return asked.value ? <Question {...asked.value} /> : null
+  return asked.value ? <Question action={asked.value} /> : null
 }
 
-function Question(props: ActionProps) {
-  const { label, question = '', children, command, isDestructive } = props
-  const state = useSignal<{ isBusy?: true; error?: string; doubt?: string; isLeaving?: true }>({})
+function Question({ action }: { action: AskedAction }) {
+  const {
+    label,
+    submitLabel: verb = label,
+    question = '',
+    children,
+    command,
+    isDestructive,
+  } = action.props
+  const { isBusy, error, doubt, isLeaving } = action.state.value
   const form = useRef<HTMLFormElement>(null)
-  const inputs = useSignal<Inputs>({})
-  const readInputs = () => {
-    inputs.value = Object.fromEntries(new FormData(form.current!)) as Inputs
-  }
-  const initial = useRef('')
+  const readInputs = () =>
+    action.setInputs(Object.fromEntries(new FormData(form.current!)) as Inputs)
   useLayoutEffect(() => {
-    readInputs()
-    initial.current = JSON.stringify(inputs.value)
+    if (action.inputs.value) fillForm(form.current!, action.inputs.value)
+    else readInputs()
   }, [])
   const edit = () => {
     readInputs()
-    if (!state.value.isBusy)
-      state.value = { ...(state.value.error && { error: state.value.error }) }
+    if (!action.state.value.isBusy) action.state.value = { error }
   }
-  const mayClose = () => {
-    if (state.value.isBusy || JSON.stringify(inputs.value) === initial.current) return true
-    state.value = { isLeaving: true }
-    return false
-  }
-  const { isBusy, doubt, isLeaving } = state.value
-  const verb = props.submitLabel ?? label
-  const submit = async (event: SubmitEvent) => {
+  const submit = (event: SubmitEvent) => {
     event.preventDefault()
-    if (state.value.isBusy) return
     readInputs()
-    const found = doubt === undefined ? props.findDoubt?.(inputs.value) : undefined
-    state.value = found === undefined ? { isBusy: true } : { doubt: found }
-    if (found !== undefined) return
-    await run(props, inputs.value).then(close, (error: Error) => {
-      state.value = { error: error.message }
-    })
+    void action.submit()
   }
+  const close = () => action.close()
   return (
-    <Dialog label={escapeText(question)} onClose={close} mayClose={mayClose}>
+    <Dialog label={escapeText(question)} onClose={close} mayClose={() => action.mayClose()}>
       <form ref={form} class="stack" onInput={edit} onSubmit={submit}>
         <h2>
           <Name text={question} />
         </h2>
         {children}
-        {state.value.error && (
+        {error && (
           <Callout tone="bad">
-            <Name text={state.value.error} />
+            <Name text={error} />
           </Callout>
         )}
         {(doubt || isLeaving) && (
@@ -130,7 +91,7 @@ function Question(props: ActionProps) {
           </Callout>
         )}
         <div class="row end">
-          <button type="button" class="button" onClick={close}>
+          <button type="button" class="button" disabled={isBusy} onClick={close}>
             {isLeaving ? 'Discard' : 'Cancel'}
           </button>
           <button
@@ -141,19 +102,18 @@ function Question(props: ActionProps) {
           </button>
         </div>
         {command && (
-          <Command {...(typeof command === 'function' ? command(inputs.value) : command)} />
+          <Command
+            {...(typeof command === 'function' ? command(action.inputs.value ?? {}) : command)}
+            isPresent
+          />
         )}
       </form>
     </Dialog>
   )
 }
 
-async function run({ action, params, toParams, onDone }: ActionProps, inputs: Inputs) {
-  try {
-    notify(await post(action, { ...params, ...(toParams?.(inputs) ?? inputs) }))
-    onDone?.()
-  } finally {
-    actionCount.value++
-    refresh()
-  }
+function fillForm(form: HTMLFormElement, inputs: Inputs): void {
+  for (const field of form.querySelectorAll<HTMLInputElement>('[name]'))
+    if (field.type === 'checkbox') field.checked = field.name in inputs
+    else field.value = inputs[field.name] ?? ''
 }

@@ -22,10 +22,10 @@ export interface CommandWords {
   readonly names?: readonly string[]
 }
 
-/** The command that does the same as a view or an action, for this cluster and moment. */
-export function Command({ words, names = [] }: CommandWords) {
+/** The command that does the same as a view or an action, for this cluster and, unless `isPresent`, this moment. */
+export function Command({ words, names = [], isPresent }: CommandWords & { isPresent?: true }) {
   const { prefix, endpoints } = useStatus()
-  const { at, rev } = (COMMANDS_WITH_PAST.includes(words[0]!) && past.value) || {}
+  const { at, rev } = (!isPresent && COMMANDS_WITH_PAST.includes(words[0]!) && past.value) || {}
   const flags = [
     ...(RECIPE_COMMANDS.includes(words[0]!) && prefix !== 'conclave' ? [`--prefix=${prefix}`] : []),
     ...(at === undefined ? [] : [`--at=${new Date(at).toJSON()}`]),

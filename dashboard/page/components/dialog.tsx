@@ -22,13 +22,18 @@ export function Dialog({ label, onClose, mayClose, children, ...rest }: DialogPr
     return () => dialog.close()
   }, [])
   const guard = (event: Event) => mayClose?.() === false && event.preventDefault()
+  // A browser lets a page prevent only the first of two cancel events, such as Back on a phone.
+  const reopenOrClose = () => {
+    if (!element.current?.isConnected) return
+    if (mayClose?.() === false) element.current.showModal()
+    else onClose()
+  }
   return (
     <dialog
       ref={element}
       aria-label={label}
-      onClose={onClose}
+      onClose={reopenOrClose}
       onCancel={guard}
-      // A browser lets a page prevent only the first of two cancel events.
       onKeyDown={(event) => event.key === 'Escape' && guard(event)}
       {...rest}
     >

@@ -1,6 +1,8 @@
 /** The form in which a visitor logs in as a user of the cluster. */
 
 import { useSignal } from '@preact/signals'
+import { asked } from '../components/asked-action.js'
+import { Name } from '../components/inline.js'
 import { Callout } from '../components/layout.js'
 import logo from '../logo.svg'
 import { needsLogin, post, session } from '../state/api.js'
@@ -17,6 +19,9 @@ export function Login() {
     isBusy.value = true
     try {
       session.value = await post('logIn', inputs as Record<string, string>)
+      // A dialog can show what only its user may read.
+      if (asked.value?.username !== undefined && asked.value.username !== inputs['username'])
+        asked.value.close()
       needsLogin.value = false
     } catch (error) {
       problem.value = (error as Error).message
@@ -31,6 +36,12 @@ export function Login() {
           Log in to conclave
         </h1>
         <p class="muted">Use a user of the cluster. You can see and do what that user can.</p>
+        {asked.value?.hasDraft && (
+          <Callout tone="info">
+            Your draft returns after you log in
+            {asked.value.username !== undefined && <Name text={` as ${asked.value.username}`} />}.
+          </Callout>
+        )}
         <label>
           User name
           <input name="username" autocomplete="username" autocapitalize="off" required />

@@ -2,6 +2,7 @@
 
 import type { Encoded } from '../../../api/keys/bytes.js'
 import { Action } from '../../components/action.js'
+import { BytesField } from './bytes-field.js'
 import { type Draft, toDraft, toHex } from './draft.js'
 import { formatKey } from './key-links.js'
 
@@ -24,12 +25,8 @@ export function CreateKey({ start }: { start: Encoded }) {
         ...readValue(inputs, EMPTY),
       })}
     >
-      <label>
-        Key
-        <input name="name" required autocomplete="off" defaultValue={name.text} />
-      </label>
-      <HexSwitch name="hex" label="The key is hexadecimal" isOn={name.isHex} />
-      <ValueField draft={EMPTY} />
+      <BytesField noun="key" draft={{ ...EMPTY, text: name.text, isHex: name.isHex }} />
+      <BytesField noun="value" draft={EMPTY} />
     </Action>
   )
 }
@@ -58,7 +55,7 @@ export function EditKey({ name, value, modRevision }: EditKeyProps) {
         return error && `The value was JSON, and no longer is: ${error}. Save it anyway?`
       }}
     >
-      <ValueField draft={draft} />
+      <BytesField noun="value" draft={draft} />
       <p class="muted">
         It is saved only if the key is still at revision {modRevision}. The key keeps its lease.{' '}
         {draft.note}
@@ -78,31 +75,4 @@ function findJsonError(text: string): string | undefined {
   } catch (error) {
     return (error as Error).message
   }
-}
-
-function ValueField({ draft }: { draft: Draft }) {
-  return (
-    <>
-      <label>
-        Value
-        <textarea
-          class="key-editor"
-          name="value"
-          rows={12}
-          spellcheck={false}
-          defaultValue={draft.text}
-        />
-      </label>
-      <HexSwitch name="isValueHex" label="The value is hexadecimal" isOn={draft.isHex} />
-    </>
-  )
-}
-
-function HexSwitch({ name, label, isOn }: { name: string; label: string; isOn: boolean }) {
-  return (
-    <label class="key-check">
-      <input type="checkbox" name={name} defaultChecked={isOn} />
-      {label}
-    </label>
-  )
 }
