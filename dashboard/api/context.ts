@@ -76,3 +76,9 @@ export function checkPast(client: Client, timeMs: number, subject: string): void
 export function toPage({ read }: Context, params: Params) {
   return { ...read, after: params.findText('after'), filter: params.findText('filter') }
 }
+
+/** Returns the revision at which a page of a history starts: `before`, but not after the moment shown. */
+export function findPageRevision({ read }: Context, params: Params): number | undefined {
+  const before = params.findInteger('before')
+  return before === undefined ? read.revision : Math.min(before, read.revision ?? before)
+}

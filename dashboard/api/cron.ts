@@ -48,6 +48,7 @@ export const queries = {
       )
     return {
       ...toJob(summary),
+      nodes: summary.nodes,
       ...pauses,
       groupPause: groupPause && cutNote(groupPause),
       upcomingMs: listUpcoming(summary),

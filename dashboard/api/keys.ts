@@ -3,7 +3,7 @@
 import { ConclaveError, compare, op } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
 import { Reader } from '../../recipes/inspect/reader.js'
-import type { Context } from './context.js'
+import { type Context, findPageRevision } from './context.js'
 import { describeKey, encode, readBytes, readKey, VALUE_BYTES_MAX } from './keys/bytes.js'
 import { listVersions } from './keys/history.js'
 import { listAncestors, listFolder, listPrefixed, searchSlice } from './keys/listing.js'
@@ -36,7 +36,7 @@ export const queries = {
   },
 
   keyVersions: (context: Context, params: Params) =>
-    listVersions(context, readKey(params), params.findInteger('before') ?? context.read.revision),
+    listVersions(context, readKey(params), findPageRevision(context, params)),
 }
 
 export const actions = {

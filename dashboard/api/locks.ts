@@ -5,7 +5,7 @@ import { hasCode } from '../../recipes/core/errors.js'
 import { listTerms } from '../../recipes/inspect/lock-history.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import { listReleasedLocks, resolveFreeLock } from '../../recipes/inspect/released-locks.js'
-import { type Context, toPage } from './context.js'
+import { type Context, findPageRevision, toPage } from './context.js'
 import type { Params } from './params.js'
 
 export const queries = {
@@ -29,8 +29,9 @@ export const queries = {
   },
 
   /** The holders of the lock or election at `path`, newest first. */
-  terms({ client, prefix, read }: Context, params: Params) {
-    const revision = params.findInteger('before') ?? read.revision
+  terms(context: Context, params: Params) {
+    const { client, prefix, read } = context
+    const revision = findPageRevision(context, params)
     return listTerms(new Reader(client, prefix, { ...read, revision }), params.text('path'))
   },
 

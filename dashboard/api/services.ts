@@ -15,7 +15,7 @@ export const queries = {
   services: (context: Context, params: Params) =>
     context.inspector.services({ ...toPage(context, params), limit: PAGE_SERVICES }),
 
-  /** A page of registered instances and the first workers, each with what it does. */
+  /** A page of registered instances and the first workers, or with `allWorkers` all, each with what it does. */
   async instances(context: Context, params: Params) {
     const { client, inspector, prefix, read } = context
     const [name, slice] = [params.text('name'), toPage(context, params)]
@@ -38,12 +38,13 @@ export const queries = {
       work: byInstance.get(one.id) ?? [],
     })
     const workers = known?.workers.filter(({ id }) => passesFilter(slice, id)) ?? []
+    const shown = params.flag('allWorkers') ? workers : workers.slice(0, WORKERS_MAX)
     return {
       ...page,
       items: page.items.map((one) => addWork(one)),
       isPartial: page.isPartial || reader.isPartial,
-      workers: workers.slice(0, WORKERS_MAX).map(addWork),
-      moreWorkers: Math.max(0, workers.length - WORKERS_MAX),
+      workers: shown.map(addWork),
+      moreWorkers: workers.length - shown.length,
       unserved: known?.unserved ?? [],
       ended: known?.ended,
     }

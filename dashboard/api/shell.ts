@@ -2,7 +2,9 @@
 
 import { hasCode } from '../../recipes/core/errors.js'
 import { type KeptHistory, readKeptHistory } from '../../recipes/inspect/kept-history.js'
+import { Reader } from '../../recipes/inspect/reader.js'
 import type { Context } from './context.js'
+import { findInstances } from './instance-search.js'
 import type { Params } from './params.js'
 import { readRights } from './rights.js'
 
@@ -32,7 +34,7 @@ export const queries = {
   moment: async ({ nowMs }: Context) => ({ atMs: nowMs }),
 
   /** The first names of each kind that contain `filter`, and the one that it names. */
-  async names({ inspector, read }: Context, params: Params) {
+  async names({ client, inspector, prefix, read }: Context, params: Params) {
     const filter = params.findText('filter')
     const getters = {
       services: (name: string) =>
@@ -53,6 +55,15 @@ export const queries = {
       return [...names].map((name) => ({ kind, name }))
     }
     const kinds = Object.keys(getters) as (keyof typeof getters)[]
-    return (await Promise.all(kinds.map(search))).flat()
+    const [named, instances] = await Promise.all([
+      Promise.all(kinds.map(search)),
+      filter ? findInstances(new Reader(client, prefix, read), filter) : [],
+    ])
+    return [
+      ...named.flat(),
+      ...instances
+        .slice(0, NAMES_MAX)
+        .map(({ service, id }) => ({ kind: 'instances' as const, name: id, service })),
+    ]
   },
 }

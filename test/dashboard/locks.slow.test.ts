@@ -5,6 +5,7 @@ import { expect, test } from '@jest/globals'
 import { Coordinator } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findDefects, findRow, MARKUP } from '../support/dashboard/browser.js'
+import { waitFor } from '../support/processes/process-cluster.js'
 import { describeShops } from './use-shop.js'
 
 describeShops('locks', ({ shop, open, isEtcd }) => {
@@ -91,6 +92,59 @@ describeShops('locks', ({ shop, open, isEtcd }) => {
     expect(await findDefects(page)).toEqual([])
     await page.getByRole('link', { name: 'Back to now' }).click()
     await findRow(page, 'Holder and waiters', 'test-2').waitFor()
+  })
+
+  test('a later page of a history shows nothing after the moment of the slider', async () => {
+    const { kv } = shop().client
+    const app = join('test-1')
+    const revisions: number[] = []
+    for (let i = 0; i < 13; i++)
+      await app.lock('paged', async () => revisions.push((await kv.put('paged', `${i}`)).revision))
+    const page = await open('keys?name=paged')
+    await page.getByRole('link', { name: 'Next page' }).click()
+    await page.getByRole('heading', { name: 'Version 3' }).waitFor()
+    await page.goto(`${page.url()}&rev=${revisions[1]}`)
+    await page.getByRole('heading', { name: 'Version 3' }).waitFor({ state: 'detached' })
+    expect(await page.locator('h3').allTextContents()).toEqual(['Version 2', 'Version 1'])
+    await page.goto(
+      `${shop().dashboard.url}#/locks?name=test/paged&before=${revisions[9]}&rev=${revisions[1]}`,
+    )
+    await findRow(page, 'Earlier holders').first().waitFor()
+    expect(await findRow(page, 'Earlier holders').count()).toBe(2)
+  })
+
+  test('counts a hold from its grant, and marks a start that is no longer known', async () => {
+    const { client, inspector } = shop()
+    const [first, second] = [join('test-1'), join('test-2')]
+    const long = await first.lock('long')
+    await client.kv.compact((await client.kv.put('marker', '')).revision)
+    const writer = await first.rwLock('prices').write.acquire()
+    await first.semaphore('seats', { limit: 1 }).acquire()
+    const seats = second.semaphore('seats', { limit: 1 })
+    const waits = [second.rwLock('prices').read.acquire(), seats.acquire()]
+    for (const name of ['prices', 'seats'])
+      await waitFor('a waiter', async () => (await inspector.lock(name)).waiting === 1)
+    // The times of revisions are accurate to a second.
+    const waitedMs = client.clock.wall() + (isEtcd ? 0 : 4_000)
+    const page = await open('locks?name=test/long')
+    await findRow(page, 'Holder and waiters', isEtcd ? 'unknown' : /at most \d+s ago/).waitFor()
+    await waitFor('the waiters to age', () => client.clock.wall() > waitedMs)
+    const { revision } = await client.kv.put('marker', '')
+    await Promise.all([long.release(), writer.release(), seats.setLimit(2), ...waits])
+    const length = isEtcd ? /until revision \d+/ : /at least \d+s/
+    await findRow(page, 'Earlier holders', 'before ', length).waitFor()
+    for (const name of ['prices', 'seats']) {
+      await page.goto(`${shop().dashboard.url}#/locks?name=${name}`)
+      await page.getByRole('heading', { name }).waitFor()
+      const term = await findRow(page, 'Earlier holders', 'test-2')
+        .locator('a')
+        .getAttribute('href')
+      expect(Number(/rev=(\d+)/.exec(term!)![1])).toBeGreaterThan(revision)
+      if (isEtcd) continue
+      const since = findRow(page, 'Holder and waiters', 'test-2', 'holding').locator('time')
+      const shownMs = Date.parse(`${await since.getAttribute('title')} UTC`)
+      expect(shownMs).toBeGreaterThan(waitedMs - 2_500)
+    }
   })
 
   test('says where the history ends', async () => {

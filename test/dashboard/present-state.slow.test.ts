@@ -52,14 +52,19 @@ function declare({ shop, open }: ShopBed): void {
     await app.lock('eu/50%, off', () => {})
     await app.lock(['order', 7], () => {})
     await app.rwLock('prices').write.using(() => {})
-    await app.semaphore('uploads', { limit: 1 }).using(() => {})
+    for (const name of ['uploads', 'eu/seats', 'images'])
+      await app.semaphore(name, { limit: 1 }).using(() => {})
     const page = await open('locks?name=unknown')
     await page.getByText("Found no lock 'unknown'").waitFor()
-    for (const name of ['eu/50%, off', 'order,7', 'prices', 'uploads@semaphore']) {
+    const semaphores = ['uploads', 'eu/seats', 'gone/images', 'uploads@semaphore']
+    for (const name of ['eu/50%, off', 'order,7', 'prices', ...semaphores]) {
       await page.goto(`${shop().dashboard.url}#/locks?name=${encodeURIComponent(name)}`)
-      await page.getByRole('heading', { name: `gone/${name}` }).waitFor()
+      await page.getByRole('heading', { name: `gone/${name.replace('gone/', '')}` }).waitFor()
       await findRow(page, 'Earlier holders', 'test-1').waitFor()
     }
+    await app.semaphore('eu/seats', { limit: 1 }).acquire()
+    await page.goto(`${shop().dashboard.url}#/locks?name=eu/seats`)
+    await findRow(page, 'Holder and waiters', 'test-1', 'holding').waitFor()
   })
 
   test('the search waits for its names, finds one among 250, and closes on a phone', async () => {
@@ -83,7 +88,7 @@ function declare({ shop, open }: ShopBed): void {
     await confirm(page, 'Close')
   })
 
-  test('the search finds a service that has only workers', async () => {
+  test('the search finds a service that has only workers, and instances by their ids', async () => {
     const app = join('zebra-7', 'mailer')
     app.queue('letters').consume(() => {})
     await app.ready()
@@ -92,6 +97,42 @@ function declare({ shop, open }: ShopBed): void {
     await page.getByRole('combobox', { name: 'Search' }).fill('mailer')
     await page.keyboard.press('Enter')
     await page.getByText('zebra-7').first().waitFor()
+    await join('zebra-70', 'web').register({ address: '127.0.0.1', port: 80 })
+    for (const [text, card, id] of [
+      ['bra-70', 'Instances', 'zebra-70'],
+      ['Zebra-7 ', 'Workers', 'zebra-7'],
+    ] as const) {
+      await page.getByRole('button', { name: /^Search/ }).click()
+      await page.getByRole('combobox', { name: 'Search' }).fill(text)
+      await page.keyboard.press('Enter')
+      await page.waitForURL(`**/services?name=*&filter=${id}`)
+      await findRow(page, card, id).waitFor()
+    }
+  })
+
+  test('search boxes drop the spaces around a pasted text, unless an id has them', async () => {
+    const ids = ['id-1', 'id-2', 'id-2 ']
+    await createQueue('pasted').enqueueMany(ids.map((id, i) => ({ id, value: `value-${i}` })))
+    const page = await open('none')
+    for (const [route, label, text, card, found] of [
+      ['queues?name=pasted', 'Find an item by its id', ' id-1 ', 'Item', 'value-0'],
+      ['queues?name=pasted', 'Find an item by its id', 'id-2 ', 'Item', 'value-2'],
+      ['queues?name=pasted', 'Search by value', 'value-1 ', 'Matching values', 'id-2'],
+      ['queues?name=pasted&filter=none', 'Filter by id, group', 'id-1\u00a0', 'Items', 'value-0'],
+      ['queues?filter=none', 'Filter by name', 'pasted ', 'All queues', 'pasted'],
+      ['keys', 'Part of a key', 'conclave/queues/pasted ', 'Keys that start with it', 'pasted/'],
+    ] as const) {
+      await page.goto(`${shop().dashboard.url}#/${route}`)
+      const region = page.getByRole('region', { name: card, exact: true })
+      await region.getByText(found).first().waitFor({ state: 'detached' })
+      await page.getByLabel(label).fill(text)
+      await page.keyboard.press('Enter')
+      await region.getByText(found).first().waitFor()
+    }
+    await page.getByRole('button', { name: /^Search/ }).click()
+    await page.getByRole('combobox', { name: 'Search' }).fill('id-1 ')
+    await page.getByRole('option', { name: 'search the keys' }).click()
+    await page.waitForURL('**/keys?search=id-1')
   })
 
   test('the editor asks before it saves broken JSON, and before Escape drops a draft', async () => {

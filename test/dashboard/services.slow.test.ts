@@ -1,11 +1,14 @@
 /** Tests the overview, the view of services, and the search in a browser. */
 
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
 import { expect, test } from '@jest/globals'
 import { Maintenance } from '../../client/wire/methods.js'
 import { Coordinator, Cron, Queue } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { findDefects, findRow, MARKUP } from '../support/dashboard/browser.js'
-import { waitFor } from '../support/processes/process-cluster.js'
+import { COMMAND, waitFor } from '../support/processes/process-cluster.js'
+import { press } from './looks.js'
 import { describeShop, describeShops } from './use-shop.js'
 
 describeShops('services and overview', ({ shop, open }) => {
@@ -82,6 +85,58 @@ describeShops('services and overview', ({ shop, open }) => {
     expect(await findDefects(phone)).toEqual([])
   })
 
+  test('each abridged list leads to its other items', async () => {
+    const { client } = shop()
+    const apps = Array.from(
+      { length: 22 },
+      (_, i) =>
+        new Coordinator({ service: 'fleet', instance: `w-${i}`, version: `v${10 + i}`, client }),
+    )
+    cleanups.push(() => Promise.all(apps.map((app) => app.close({ timeoutMs: 100 }))))
+    for (let i = 0; i < 13; i++) apps[0]!.queue(`q-${i}`).consume(() => {})
+    await Promise.all(apps.map((app) => app.schedule('sweep', '0 0 1 1 *', () => {})))
+    await Promise.all(apps.map((app) => app.semaphore('slots', { limit: 30 }).acquire()))
+    const { id: lease } = await client.lease.grant(600, { id: 1n })
+    cleanups.push(() => client.lease.revoke(lease))
+    const records = Array.from(
+      { length: 80 },
+      (_, i) => `conclave/once/fleet/@service/instance/x-${10 + i}`,
+    )
+    await Promise.all(records.map((key) => client.kv.put(key, '{}', { lease })))
+    const page = await open('services?name=fleet')
+    const visit = (route: string) => page.goto(`${shop().dashboard.url}#/${route}`)
+    const follow = (name: string) => page.getByRole('link', { name, exact: true }).click()
+    await press(findRow(page, 'Workers', 'w-0'), 'and 8 more')
+    expect(await page.getByRole('link', { name: /^q-/ }).count()).toBe(13)
+    await follow('and 2 more')
+    await findRow(page, 'Workers', 'x-89').waitFor()
+    await visit('services')
+    await press(findRow(page, 'Services', 'fleet'), 'and 19 more')
+    await page.getByText('v31').waitFor()
+    expect(await findDefects(page)).toEqual([])
+    await visit('cron?name=fleet/sweep')
+    await press(page, 'and 2 more')
+    expect((await page.locator('.job-settings').innerText()).match(/w-\d+/g)).toHaveLength(22)
+    await visit('locks')
+    await follow('and 21 more')
+    await findRow(page, 'Holder and waiters').nth(21).waitFor()
+    await visit('leases')
+    await follow('and 78 more')
+    await findRow(page, 'Keys of the lease', 'x-89').waitFor()
+  })
+
+  test('the list of services and its command count workers without ports as up', async () => {
+    const { client, cluster } = shop()
+    for (const instance of ['a', 'b', 'c']) {
+      const app = new Coordinator({ service: 'portless', instance, client })
+      cleanups.push(() => app.close())
+      await app.schedule('sweep', '0 0 1 1 *', () => {})
+    }
+    await findRow(await open('services'), 'Services', 'portless', '3 workers').waitFor()
+    const args = [COMMAND, 'services', `--endpoints=${cluster.endpoints}`]
+    expect((await promisify(execFile)(process.execPath, args)).stdout).toMatch(/\nportless +3\/3 /)
+  })
+
   test('puts what needs attention first, and shows the instances of an earlier moment', async () => {
     const { client } = shop()
     const app = new Coordinator({ service: 'gone', instance: 'gone-1', client })
@@ -141,7 +196,7 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
         cron.put({
           name,
           handler: 'work',
-          ...(/^job-[12]149$/.test(name) && { schedule: '0 0 1 1 *' }),
+          ...(/^job-(1149|21[34]\d|2129)$/.test(name) && { schedule: '0 0 1 1 *' }),
         }),
       ),
     )
@@ -149,8 +204,12 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
     await findRow(page, 'Needs attention', 'job-1149', 'will not run').waitFor()
     await page.getByText('Checked the first 1,100 jobs.').waitFor()
     await page.getByRole('button', { name: 'Check all jobs' }).click()
-    await findRow(page, 'Needs attention', 'job-2149', 'will not run').waitFor()
     await page.getByText('Checked all 1,150 jobs').waitFor()
+    const rows = findRow(page, 'Needs attention', 'will not run')
+    expect(await rows.count()).toBe(20)
+    await press(page.getByRole('region', { name: 'Needs attention' }), 'Show all')
+    await rows.filter({ hasText: 'job-2149' }).waitFor()
+    expect(await rows.count()).toBe(22)
   })
 
   test('goes on refreshing after slow responses', async () => {

@@ -39,14 +39,20 @@ interface SearchInputProps {
   label: string
   text: string | undefined
   toLink: (text: string) => string
+  /** Whether a text names something with its outer whitespace. Default: that is always dropped. */
+  isName?: (text: string) => Promise<boolean>
 }
 
 /** An input that follows a link on Enter, and when it is cleared. */
-export function SearchInput({ label, text = '', toLink }: SearchInputProps) {
+export function SearchInput({ label, text = '', toLink, isName }: SearchInputProps) {
   const input = useRef<HTMLInputElement>(null)
   useLayoutEffect(() => {
     input.current!.value = text
   }, [text])
+  const search = async (typed: string) => {
+    const isKept = typed === typed.trim() || (await isName?.(typed))
+    if (input.current?.value === typed) go(toLink(isKept ? typed : typed.trim()))
+  }
   return (
     <input
       ref={input}
@@ -55,7 +61,7 @@ export function SearchInput({ label, text = '', toLink }: SearchInputProps) {
       aria-label={label}
       placeholder={label}
       onKeyDown={({ key, isComposing, currentTarget }) =>
-        key === 'Enter' && !isComposing && go(toLink(currentTarget.value))
+        key === 'Enter' && !isComposing && search(currentTarget.value)
       }
       onInput={({ currentTarget }) => currentTarget.value === '' && go(toLink(''))}
     />

@@ -126,7 +126,9 @@ function SearchDialog({ onClose }: { onClose: () => void }) {
             onClick={onClose}
           >
             <Name text={label} />
-            <span class="muted">{kind}</span>
+            <span class="muted">
+              <Name text={kind} />
+            </span>
           </a>
         ))}
       </div>
@@ -143,11 +145,7 @@ function findMatches(text: string, names: Data<'names'>, isLoading: boolean) {
   }
   const known = [
     ...VIEWS.map(({ id, title }) => ({ href: linkTo(id), label: title, kind: 'view' })),
-    ...names.map(({ kind, name }) => ({
-      href: linkTo(KINDS[kind].view, { name }),
-      label: name,
-      kind: KINDS[kind].noun,
-    })),
+    ...names.map(toMatch),
   ]
     .filter(({ label }) => label.toLowerCase().includes(wanted))
     .sort((a, b) => rank(a) - rank(b))
@@ -159,7 +157,15 @@ function findMatches(text: string, names: Data<'names'>, isLoading: boolean) {
   }))
   return [
     ...known.slice(0, MATCHES_MAX),
-    { href: linkTo('keys', { search: text }), label: text, kind: 'search the keys' },
+    { href: linkTo('keys', { search: text.trim() }), label: text, kind: 'search the keys' },
     ...(known.length === 0 ? lookups : []),
   ]
+}
+
+function toMatch(one: Data<'names'>[number]) {
+  const { name } = one
+  if (one.kind !== 'instances')
+    return { href: linkTo(KINDS[one.kind].view, { name }), label: name, kind: KINDS[one.kind].noun }
+  const href = linkTo('services', { name: one.service, filter: name })
+  return { href, label: name, kind: `instance of ${one.service}` }
 }

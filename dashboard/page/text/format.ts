@@ -1,7 +1,13 @@
 /** Formats times, numbers and names. Text from the store goes through {@link escapeText}. */
 
 export { escapeText } from '../../../client/host/text/escape-text.js'
-export { countOf, formatLimits, formatSpan, formatWhen } from '../../../recipes/inspect/wording.js'
+export {
+  countOf,
+  formatLimits,
+  formatSince,
+  formatSpan,
+  formatWhen,
+} from '../../../recipes/inspect/wording.js'
 
 /** Formats a date and time in the visitor's zone, or in `timeZone`. */
 export function formatTime(

@@ -1,5 +1,6 @@
 /** One job: its schedule, its next runs, its last failure, and its history. */
 
+import { Abridged } from '../../components/abridged.js'
 import { Muted, Name, NameLink, When } from '../../components/inline.js'
 import { Callout, Card, Empty, Facts, Loaded, View } from '../../components/layout.js'
 import type { Data } from '../../state/api.js'
@@ -17,6 +18,8 @@ import { isRepairable } from '../../../../recipes/cron/store/rows.js'
 import { countOf, describeDropped } from '../../../../recipes/inspect/wording.js'
 
 type Job = Data<'job'>
+
+const NODES_MAX = 20
 
 /** The view. */
 export function JobView({ name }: { name: string }) {
@@ -123,7 +126,7 @@ function JobFacts({ job }: { job: Job }) {
 }
 
 function ScheduleCard({ job }: { job: Job }) {
-  const { group, nodes, nodeCount } = job
+  const { group, nodes } = job
   return (
     <Card title="Schedule">
       <dl class="padded job-settings">
@@ -136,9 +139,14 @@ function ScheduleCard({ job }: { job: Job }) {
           <NameLink text={group} view="cron" params={{ group }} />
         </dd>
         <dt>Instances</dt>
-        <dd>
-          <Name text={nodes.join(', ') || 'none'} />
-          {nodeCount > nodes.length && <Muted> and {nodeCount - nodes.length} more</Muted>}
+        <dd class="row">
+          {nodes.length === 0 && 'none'}
+          <Abridged
+            shownMax={NODES_MAX}
+            items={nodes.map((node, i) => (
+              <Name key={i} text={i + 1 < nodes.length ? `${node},` : node} />
+            ))}
+          />
         </dd>
       </dl>
     </Card>

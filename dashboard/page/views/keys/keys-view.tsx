@@ -71,7 +71,7 @@ function Frame({ param, trail, children }: FrameProps) {
   const submit = (event: SubmitEvent) => {
     event.preventDefault()
     const text = new FormData(event.target as HTMLFormElement).get('search') as string
-    go(linkTo('keys', { search: text || undefined }))
+    go(linkTo('keys', { search: text.trim() || undefined }))
   }
   const command = { words: ['get', '--prefix', '--keys-only'], names: [prefix.text] }
   return (

@@ -1,13 +1,14 @@
 /** The leases with their countdown and their keys. */
 
 import { useMemo } from 'preact/hooks'
+import { MoreLink } from '../../components/abridged.js'
 import { Muted, NameLink } from '../../components/inline.js'
 import { Callout, Card, Empty, Facts, Loaded, View } from '../../components/layout.js'
 import { Meter } from '../../components/meter.js'
 import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { tickMs, useQuery } from '../../state/live-query.js'
-import { past, route } from '../../state/route.js'
+import { linkTo, past, route } from '../../state/route.js'
 import { countOf, formatNumber, formatSpan } from '../../text/format.js'
 import { formatKey, KeyLink } from './key-links.js'
 
@@ -62,7 +63,7 @@ function List({ after }: { after: string | undefined }) {
   )
 }
 
-function Preview({ keys, keyCount }: Lease) {
+function Preview({ id, keys, keyCount }: Lease) {
   if (!keyCount) return <Muted>{keyCount === 0 ? 'none' : DENIED}</Muted>
   return (
     <>
@@ -71,7 +72,7 @@ function Preview({ keys, keyCount }: Lease) {
           <KeyLink to={key} />
         </div>
       ))}
-      {keyCount > keys.length && <Muted>and {formatNumber(keyCount - keys.length)} more</Muted>}
+      <MoreLink count={keyCount - keys.length} href={linkTo('leases', { name: id })} />
     </>
   )
 }

@@ -1,5 +1,6 @@
 /** One lock or election: its holders, its waiters in order, and its earlier holders. */
 
+import { MoreLink } from '../../components/abridged.js'
 import { Action } from '../../components/action.js'
 import { FailureReport } from '../../components/failure.js'
 import { Badge, Name, NameLink, When } from '../../components/inline.js'
@@ -7,8 +8,9 @@ import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
+import { linkTo } from '../../state/route.js'
 import { countOf, formatId } from '../../text/format.js'
-import { nameOwner, Owner } from './owner.js'
+import { nameOwner, Owner, Since } from './owner.js'
 import { Terms } from './terms.js'
 
 type Lock = NonNullable<Data<'lock'>['held']>
@@ -76,7 +78,7 @@ function Contenders({ lock, isLeader }: { lock: Lock; isLeader: boolean }) {
               {access ?? (permits && countOf(permits, 'permit'))}
             </>
           ),
-          Since: ({ sinceMs }) => <When ms={sinceMs} />,
+          Since: (one) => <Since {...one} />,
           Lease: ({ leaseId }) =>
             leaseId === '0' ? (
               'none'
@@ -109,7 +111,14 @@ function Contenders({ lock, isLeader }: { lock: Lock; isLeader: boolean }) {
             ),
         }}
       />
-      {waiting > waiters.length && <p class="pager muted">and {waiting - waiters.length} more</p>}
+      {waiting > waiters.length && (
+        <div class="pager">
+          <MoreLink
+            count={waiting - waiters.length}
+            href={linkTo('keys', { search: `${path}/` })}
+          />
+        </div>
+      )}
     </>
   )
 }

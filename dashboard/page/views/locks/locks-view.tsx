@@ -1,14 +1,15 @@
 /** The lists of leaders, held locks and released locks. */
 
+import { MoreLink } from '../../components/abridged.js'
 import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
-import { Badge, Muted, NameLink, When } from '../../components/inline.js'
+import { Badge, NameLink, When } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import { useQuery } from '../../state/live-query.js'
-import { route } from '../../state/route.js'
+import { linkTo, route } from '../../state/route.js'
 import { formatNumber, toExactName } from '../../text/format.js'
 import { LockView } from './lock-view.js'
-import { Owner } from './owner.js'
+import { Owner, Since } from './owner.js'
 
 const LISTS = {
   leaders: {
@@ -64,13 +65,16 @@ export function LockList({ kind }: { kind: keyof typeof LISTS }) {
                     {lock.failing && <Badge tone="bad">failing</Badge>}
                   </>
                 ),
-                [holder]: ({ holders: [first, ...others] }) => (
+                [holder]: (lock) => (
                   <>
-                    {first && <Owner {...first} />}
-                    {others.length > 0 && <Muted> and {others.length} more</Muted>}
+                    {lock.holders[0] && <Owner {...lock.holders[0]} />}{' '}
+                    <MoreLink
+                      count={lock.holders.length - 1}
+                      href={linkTo(kind, { name: toExactName(lock) })}
+                    />
                   </>
                 ),
-                Since: ({ holders }) => <When ms={holders[0]?.sinceMs} />,
+                Since: ({ holders }) => <Since {...holders[0]} />,
                 '#Fencing token': ({ holders }) => holders[0]?.fencingToken,
                 [waiting]: (lock) => formatNumber(lock.waiting),
               }}

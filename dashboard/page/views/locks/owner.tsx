@@ -1,7 +1,8 @@
-/** Names a holder or waiter. */
+/** Names a holder or waiter, and says since when it is one. */
 
-import { Name } from '../../components/inline.js'
-import { formatId } from '../../text/format.js'
+import { useContext } from 'preact/hooks'
+import { Name, NowContext, When } from '../../components/inline.js'
+import { formatId, formatSince } from '../../text/format.js'
 
 interface Contender {
   readonly owner: string
@@ -16,4 +17,11 @@ export function nameOwner({ owner, leaseId }: Contender): string {
 /** The owner in a table. */
 export function Owner(contender: Contender) {
   return <Name text={nameOwner(contender)} />
+}
+
+/** Since when it has held the lock, or waited for it. */
+export function Since(times: Parameters<typeof formatSince>[0]) {
+  const text = formatSince(times, useContext(NowContext))
+  if (!times.isGrantUnknown) return <When ms={times.sinceMs} />
+  return <span title="It asked for the lock then, and may have got it later.">{text}</span>
 }

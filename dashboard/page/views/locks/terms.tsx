@@ -34,7 +34,7 @@ export function Terms({ path, title }: { path: string; title: string }) {
                 Owner: (term) => <Owner {...term} />,
                 From: (term) => (
                   <a href={linkToTerm(term)} title="Show the cluster at this moment">
-                    {term.fromRevision === terms.firstRevision && 'before '}
+                    {term.isCut && 'before '}
                     {term.fromMs === undefined ? (
                       `revision ${term.fromRevision}`
                     ) : (
@@ -90,7 +90,8 @@ function linkToTerm({ fromRevision }: Term): string {
 }
 
 /** Times of revisions are accurate to about a second. */
-function describeLength({ fromMs, toMs, toRevision }: Term): string {
+function describeLength({ fromMs, toMs, toRevision, isCut }: Term): string {
   if (fromMs === undefined || toMs === undefined) return `until revision ${toRevision}`
-  return toMs - fromMs < 1_000 ? 'under 1s' : formatSpan(toMs - fromMs)
+  if (toMs - fromMs < 1_000) return isCut ? 'unknown' : 'under 1s'
+  return `${isCut ? 'at least ' : ''}${formatSpan(toMs - fromMs)}`
 }

@@ -1,5 +1,6 @@
 /** The list of what needs attention, most urgent first, and how much has been checked. */
 
+import { useSignal } from '@preact/signals'
 import type { Finding as CheckFinding } from '../../../../recipes/inspect/checks/report.js'
 import { Badge, Muted, Name, NameLink } from '../../components/inline.js'
 import { Callout, Card, Loaded } from '../../components/layout.js'
@@ -40,9 +41,13 @@ export function Attention({ checks, services }: AttentionProps) {
     checkServices(services.data),
     ...all.map(({ findings }) => findings),
   ]
+  const shownMax = useSignal(SHOWN_MAX)
+  const showAll = () => {
+    shownMax.value = Number.POSITIVE_INFINITY
+  }
   const count = lists.flat().length
   const shown = lists
-    .flatMap((list) => [...list].sort(byUrgency).slice(0, SHOWN_MAX))
+    .flatMap((list) => [...list].sort(byUrgency).slice(0, shownMax.value))
     .sort(byUrgency)
   const isRead = cluster.data && services.data && all.every(({ checked }) => checked !== undefined)
   const error = [...all, cluster, services].find((one) => one.error)?.error
@@ -53,9 +58,14 @@ export function Attention({ checks, services }: AttentionProps) {
       title="Needs attention"
       aside={
         count > shown.length && (
-          <Muted>
-            {shown.length} of {formatNumber(count)} shown
-          </Muted>
+          <>
+            <Muted>
+              {shown.length} of {formatNumber(count)} shown
+            </Muted>
+            <button type="button" class="link" onClick={showAll}>
+              Show all
+            </button>
+          </>
         )
       }
     >

@@ -4,9 +4,9 @@ import { Action } from '../../components/action.js'
 import { SearchInput } from '../../components/filter.js'
 import { Muted } from '../../components/inline.js'
 import { Facts, Loaded, View } from '../../components/layout.js'
-import type { Data } from '../../state/api.js'
+import { type Data, query } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
-import { linkWith, route } from '../../state/route.js'
+import { linkWith, past, route } from '../../state/route.js'
 import { formatLimits, formatNumber } from '../../text/format.js'
 import { DeadErrors } from './dead-errors.js'
 import { DeadLetters } from './dead-letters.js'
@@ -35,6 +35,12 @@ export function QueueView({ name }: { name: string }) {
               label="Find an item by its id"
               text={id}
               toLink={(text) => linkWith({ id: text || undefined })}
+              isName={(text) =>
+                query('queueItem', { path: data.path, id: text, ...past.value }).then(
+                  () => true,
+                  () => false,
+                )
+              }
             />
             <SearchInput
               label="Search by value"

@@ -1,11 +1,13 @@
 /** One service: its instances, and what each of them holds, leads, runs and consumes. */
 
+import { Abridged, MoreLink } from '../../components/abridged.js'
 import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, Muted, Name, NameLink, When } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
 import { Pager, Table } from '../../components/table.js'
 import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
+import { linkWith, route } from '../../state/route.js'
 import { Forget } from './forget.js'
 
 type Instance = Data<'instances'>['items'][number]
@@ -26,7 +28,8 @@ const ENDINGS = {
 
 /** The view. */
 export function ServiceView({ name }: { name: string }) {
-  const result = useQuery('instances', { name, ...getListParams() })
+  const { allWorkers } = route.value.params
+  const result = useQuery('instances', { name, allWorkers, ...getListParams() })
   const { data } = result
   const text = data?.ended
     ? ENDINGS[data.ended]
@@ -51,7 +54,13 @@ export function ServiceView({ name }: { name: string }) {
                 <Table
                   rows={page.items}
                   toKey={({ id }) => id}
-                  empty={showNoMatch(page) ?? empty}
+                  empty={
+                    getListParams().filter && page.workers.length > 0 && !page.next ? (
+                      <Empty text="Only workers match the filter." />
+                    ) : (
+                      (showNoMatch(page) ?? empty)
+                    )
+                  }
                   columns={{
                     Instance: (one) => <Identity {...one} />,
                     Health: ({ status }) => <Badge tone={TONES[status]}>{status}</Badge>,
@@ -73,7 +82,7 @@ export function ServiceView({ name }: { name: string }) {
 }
 
 function Workers({ workers, moreWorkers }: Data<'instances'>) {
-  const more = moreWorkers > 0 && <Muted>{moreWorkers} more, which the filter finds</Muted>
+  const more = <MoreLink count={moreWorkers} href={linkWith({ allWorkers: true })} />
   return (
     <Card title="Workers" aside={more}>
       <Table
@@ -116,10 +125,12 @@ function Work({ work }: Pick<Instance, 'work'>) {
           names.length > 0 && (
             <div key={kind} class="row">
               <Muted>{verb} </Muted>
-              {names.slice(0, NAMES_MAX).map(([key, { name, id }]) => (
-                <NameLink key={key} text={id ?? name} view={view} params={{ name, id }} />
-              ))}
-              {names.length > NAMES_MAX && <Muted>and {names.length - NAMES_MAX} more</Muted>}
+              <Abridged
+                shownMax={NAMES_MAX}
+                items={names.map(([key, { name, id }]) => (
+                  <NameLink key={key} text={id ?? name} view={view} params={{ name, id }} />
+                ))}
+              />
             </div>
           )
         )

@@ -1,5 +1,6 @@
 /** The list of services. */
 
+import { Abridged } from '../../components/abridged.js'
 import { Filter, getListParams, showNoMatch } from '../../components/filter.js'
 import { Badge, Muted, Name, NameLink } from '../../components/inline.js'
 import { Card, Empty, Loaded, View } from '../../components/layout.js'
@@ -89,14 +90,14 @@ export function ServiceList({ result, rowsMax }: ServiceListProps) {
                 Health: (one) => <Health {...one} />,
                 Versions: ({ versions }) => (
                   <div class="row">
-                    {versions.slice(0, VERSIONS_MAX).map(({ version, instances }) => (
-                      <span key={version}>
-                        <Name text={version || 'none'} /> <Muted>×{instances}</Muted>
-                      </span>
-                    ))}
-                    {versions.length > VERSIONS_MAX && (
-                      <Muted>and {versions.length - VERSIONS_MAX} more</Muted>
-                    )}
+                    <Abridged
+                      shownMax={VERSIONS_MAX}
+                      items={versions.map(({ version, instances }) => (
+                        <span key={version}>
+                          <Name text={version || 'none'} /> <Muted>×{instances}</Muted>
+                        </span>
+                      ))}
+                    />
                   </div>
                 ),
                 _Actions: (one) => <Forget {...one} />,
