@@ -13,6 +13,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { build } from 'esbuild'
 import { Packed, ROOT, runNode, runProgram } from '../support/packed.js'
 import { ProcessCluster } from '../support/processes/process-cluster.js'
+import { testWithTools } from '../support/skip.js'
 import { bundle } from './bundle.js'
 import { PROTO_SPY, USES_CLIENT, USES_CLIENT_CJS, USES_DASHBOARD, USES_SERVER } from './programs.js'
 
@@ -255,6 +256,20 @@ describe('the command get', () => {
     expect(await readdir(join(at, 'tmp'))).toEqual([])
     expect(await readdir(join(at, 'node_modules/conclave/dist/compile-cache'))).toHaveLength(1)
   })
+
+  testWithTools(
+    { root: process.getuid?.() === 0 },
+    "leaves nothing in another user's package",
+    async () => {
+      const at = await packed.program('get-as-root', ['eventemitter3'], {})
+      await runProgram('chown', ['-R', '65534', at], { cwd: at })
+      expect(await runGet(at)).toEqual({ stdout: '', stderr: '', code: 0 })
+      expect(await runProgram('find', ['.', '!', '-uid', '65534'], { cwd: at })).toMatchObject({
+        stdout: '',
+        code: 0,
+      })
+    },
+  )
 
   test('works if it cannot write its cache', async () => {
     const at = await packed.program('get-uncached', ['eventemitter3'], {})
