@@ -6,7 +6,9 @@
 
 import { resizeHeap } from '../server/host/process/heap-node.js'
 import { limitYoungGeneration } from '../server/host/process/tune-v8.js'
+import { honorNohup } from './core/nohup.js'
 
+honorNohup()
 if (process.argv[2] === 'server') resizeHeap()
 
 // Closing the reading end of a pipe, as `| head` does, is not an error.

@@ -1,7 +1,6 @@
 /** Turns signals from the operating system into AbortSignals. */
 
-import { readFileSync } from 'node:fs'
-import { basename } from 'node:path'
+import { isHangupIgnored } from './nohup.js'
 
 /**
  * Environment variable that makes the end of standard input a request to shut down. On Windows, a
@@ -58,30 +57,8 @@ export function onShutdownSignals(
   }
   listen('SIGTERM', onSignal)
   listen('SIGINT', onSignal)
-  listen('SIGHUP', isHangupIgnored() ? () => {} : onSignal)
+  if (!isHangupIgnored()) listen('SIGHUP', onSignal)
   if (process.platform === 'win32') listen('SIGBREAK', onSignal)
-}
-
-/**
- * Whether the process was started with SIGHUP ignored.
- *
- * Node.js resets all signal dispositions at startup. Two traces remain: the shell puts the path of
- * the command into `$_`, and a child inherits the signals that its parent ignores.
- */
-function isHangupIgnored(): boolean {
-  return basename(process.env['_'] ?? '') === 'nohup' || isIgnoringHangup(process.ppid)
-}
-
-/** Whether a process ignores SIGHUP. Returns false where there is no /proc. */
-function isIgnoringHangup(pid: number): boolean {
-  try {
-    const status = readFileSync(`/proc/${pid}/status`, 'latin1')
-    const [, mask = '0'] = /^SigIgn:\s*([0-9a-f]+)$/m.exec(status) ?? []
-    // SIGHUP is signal 1, the lowest bit.
-    return (BigInt(`0x${mask}`) & 1n) === 1n
-  } catch {
-    return false
-  }
 }
 
 /** Resolves when one of the signals aborts. */

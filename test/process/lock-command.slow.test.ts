@@ -13,12 +13,22 @@ const ps = process.platform === 'win32' ? undefined : findTool('ps', 'PS_BIN')
 
 jest.setTimeout(120_000)
 
+const SIGNALS = [
+  'SIGHUP',
+  'SIGINT',
+  'SIGQUIT',
+  'SIGTERM',
+  'SIGUSR1',
+  'SIGUSR2',
+  'SIGALRM',
+  'SIGABRT',
+  'SIGXCPU',
+] as const
 /** Prints its PID, and runs for longer than a test may. Its output closes only when it has ended. */
 const WORK = `sh -c 'echo "pid $$"; exec sleep 200'`
 /** Reports each signal, and ends after a line of input. */
 const REPORTER = `"$NODE" -e '
-  for (const name of ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM", "SIGUSR1", "SIGUSR2", "SIGALRM"])
-    process.on(name, () => console.log(name))
+  for (const name of ${JSON.stringify(SIGNALS)}) process.on(name, () => console.log(name))
   process.stdin.once("data", () => process.exit()); console.log("pid " + process.pid)'`
 /** Starts a daemon in a session of its own, and prints its PID. */
 const DAEMON = `"$NODE" -e '
@@ -92,21 +102,31 @@ async function start(text: string, pidCount: number, launch = inShell(`exec ${LO
 }
 
 describeWithTools({ ps }, 'conclave lock without a terminal', () => {
-  test.concurrent('the group gets each signal, also a repeated one', async () => {
-    const text = `trap : HUP INT QUIT TERM USR1 USR2 ALRM; ${REPORTER}; exit 3`
-    const { lock, signal } = await start(text, 1)
-    const names = ['HUP', 'INT', 'QUIT', 'TERM', 'USR1', 'USR2', 'ALRM', 'INT', 'TERM']
-    const signals = names.map((name) => `SIG${name}` as NodeJS.Signals)
+  test.concurrent('the command alone gets each signal, also a repeated one', async () => {
+    const { lock, signal, listRunning } = await start(`${WORK} & exec ${REPORTER}`, 2)
+    const signals = [...SIGNALS, 'SIGINT', 'SIGTERM'] as const
     for (const [i, name] of signals.entries()) {
       signal(name)
-      await lock.waitForLines(3 + i)
+      await lock.waitForLines(4 + i)
     }
+    expect(listRunning()).toHaveLength(2)
     lock.write('\n')
-    expect((await lock.ended).code).toBe(3)
-    expect(lock.stdout.match(/SIG\w+/g)).toEqual(signals)
+    expect((await lock.ended).stdout.match(/SIG\w+/g)).toEqual(signals)
   })
 
-  test.concurrent.each(['SIGTERM', 'SIGHUP', 'SIGINT', 'a lost lock'] as const)(
+  test.concurrent.each([
+    ['SIGINT', []],
+    ['SIGQUIT', []],
+    ['SIGHUP', [0]],
+    ['SIGUSR1', [0]],
+  ] as const)('a command that exits after %s leaves these programs: %j', async (name, left) => {
+    const text = `trap 'exit 3' ${name.slice(3)}; sleep 200 >&- 2>&- & echo "pid $!"; wait`
+    const { lock, signal, endSurvivors } = await start(text, 1)
+    signal(name)
+    expect([(await lock.ended).code, endSurvivors()]).toEqual([3, left])
+  })
+
+  test.concurrent.each(['SIGTERM', 'SIGHUP', 'a lost lock'] as const)(
     '%s ends grandchildren and orphans, but no daemon',
     async (cause) => {
       const text = `${DAEMON}; (${WORK} &); env -i ${WORK} & (${WORK}; echo late); echo late`
@@ -117,30 +137,6 @@ describeWithTools({ ps }, 'conclave lock without a terminal', () => {
       expect(await lock.ended).toMatchObject({ stderr: expect.stringContaining(stderr), code: 1 })
       expect(lock.stdout).not.toContain('late')
       expect([endSurvivors(), await listKeys()]).toEqual([[0], []])
-    },
-  )
-
-  test.concurrent.each([
-    ['conclave gets SIGTERM', 0],
-    ['a signal kills the command', 1],
-  ])(
-    'if %s, the group gets one SIGTERM, and the lock is held until it is empty',
-    async (_, how) => {
-      const { lock, signal, listKeys, listRunning, waitForText } = await start(
-        `echo "pid $$"; ${REPORTER}; true`,
-        2,
-      )
-      if (how === 0) signal('SIGTERM')
-      else process.kill(listRunning()[0]!, 'SIGKILL')
-      await waitForText('SIGTERM')
-      await waitFor('the end of the command', async () => listRunning().length === 1, 60_000)
-      // Only a `conclave` that has stayed passes this on.
-      signal('SIGUSR2')
-      await waitForText('SIGUSR2')
-      expect(await listKeys()).toHaveLength(1)
-      lock.write('\n')
-      expect((await lock.ended).stdout.match(/SIG\w+/g)).toEqual(['SIGTERM', 'SIGUSR2'])
-      expect(await listKeys()).toEqual([])
     },
   )
 
@@ -159,12 +155,16 @@ describeWithTools({ ps }, 'conclave lock without a terminal', () => {
     expect([await listKeys(), endSurvivors()]).toEqual([[], [0, 1]])
   })
 
-  test.concurrent('the group ends if conclave is killed, even if it ignores SIGTERM', async () => {
+  test.concurrent('if conclave is killed, the group ends before the lock is free, even if it ignores SIGTERM', async () => {
     const text = `${DAEMON}; (trap '' TERM; ${WORK}) & trap 'echo trapped; exit' TERM; ${WORK}`
-    const { lock, signal, endSurvivors } = await start(text, 3)
+    const { lock, signal, listKeys, endSurvivors } = await start(
+      text,
+      3,
+      inShell(`exec ${LOCK.replace(' lock ', ' lock --ttl=8 ')}`),
+    )
     signal('SIGKILL')
     expect((await lock.ended).stdout).toContain('trapped')
-    expect(endSurvivors()).toEqual([0])
+    expect([(await listKeys()).length, endSurvivors()]).toEqual([1, [0]])
   })
 
   test.concurrent('in a pipeline, the command has all three streams, and the rest gets no signal', async () => {
@@ -176,16 +176,6 @@ describeWithTools({ ps }, 'conclave lock without a terminal', () => {
       expect.stringMatching(/rest\n$/),
       expect.stringMatching(/^got in/),
     ])
-  })
-
-  test.concurrent('under nohup, SIGHUP ends nothing', async () => {
-    const launch = inShell(`exec nohup env _=nohup ${LOCK}`)
-    const { lock, signal, waitForText } = await start(`exec ${REPORTER}`, 1, launch)
-    signal('SIGHUP')
-    signal('SIGTERM')
-    await waitForText('SIGTERM')
-    lock.write('\n')
-    expect((await lock.ended).stdout.match(/SIG\w+/g)).toEqual(['SIGTERM'])
   })
 })
 

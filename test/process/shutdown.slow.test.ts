@@ -10,6 +10,7 @@ import { describe, expect, jest, test } from '@jest/globals'
 import { findFreePorts, isPortFree } from '../../server/host/network/free-port.js'
 import { encodeRequestHeaders, FrameType, frame, PREFACE } from '../support/bytes/http2-bytes.js'
 import { cleanups } from '../support/cleanups.js'
+import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { endWithParent } from '../support/processes/end-with-parent.js'
 import { COMMAND, ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 
@@ -81,7 +82,7 @@ describe('conclave up', () => {
     const directory = await mkdtemp(join(tmpdir(), 'conclave-up-'))
     // A member closes its ports before it writes its last files.
     cleanups.push(() => rm(directory, { recursive: true, force: true, maxRetries: 10 }))
-    const [port] = await findFreePorts(1)
+    const port = await findConsecutivePorts(2)
     const args = ['up', '--size=1', `--port=${port}`, `--data-dir=${directory}`]
     const child = spawn(process.execPath, [COMMAND, ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -92,7 +93,7 @@ describe('conclave up', () => {
     cleanups.push(() => child.kill('SIGKILL'))
     const [line] = await once(child.stdout!, 'data')
     expect(String(line)).toContain('ready')
-    return { child, directory, ports: [port!, port! + 1] }
+    return { child, directory, ports: [port, port + 1] }
   }
 
   async function released(ports: readonly number[]): Promise<void> {

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { resolve } from 'node:path'
 import type { Terminal } from '../../core/cli-context.js'
 import { CliError, ExitCode } from '../../core/cli-error.js'
+import { inheritNohup } from '../../core/nohup.js'
 
 /** Enough to copy or restore the largest database. */
 const COMMAND_MS_MAX = 3_600_000
@@ -61,7 +62,8 @@ export class Shell {
     const from = inputFile === undefined ? '' : ` <${toCommandLine(inputFile)}`
     const to = outputFile === undefined ? '' : ` >${toCommandLine(outputFile)}`
     const signal = AbortSignal.timeout(timeoutMs)
-    const child = spawn('sh', ['-ec', `${this.#prelude}\n${line}${from}${to}`], { env, signal })
+    const argv = ['sh', '-ec', `${this.#prelude}\n${line}${from}${to}`]
+    const child = spawn(...inheritNohup(argv), { env, signal })
     let [output, errors] = ['', '']
     child.stdin.on('error', () => {}).end(input)
     child.stdout.setEncoding('utf8').on('data', (text: string) => {

@@ -3,6 +3,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
 import { resolve } from 'node:path'
+import { inheritNohup } from '../../core/nohup.js'
 import { LOAD_PLATFORM } from '../deploy/shell.js'
 
 /** Time in which kubectl must listen, in milliseconds. */
@@ -41,7 +42,10 @@ export class Tunnel {
     const words = ['--namespace', namespace, 'port-forward', '--address=127.0.0.1', pod, ':2379']
     // Outside the terminal's process group, it lets a command release its locks after Ctrl-C.
     const options = { env, detached: true, windowsHide: true }
-    const shell = spawn('sh', ['-ec', SCRIPT, 'sh', resolve(folder), ...words], options)
+    const shell = spawn(
+      ...inheritNohup(['sh', '-ec', SCRIPT, 'sh', resolve(folder), ...words]),
+      options,
+    )
     this.#shell = shell
     const record = (text: string) => {
       this.#errors = (this.#errors + text).slice(-OUTPUT_LENGTH_MAX)

@@ -5,9 +5,17 @@ import { constants } from 'node:os'
 import { join } from 'node:path'
 import { spawn } from 'cross-spawn'
 import { CliError, ExitCode } from '../../core/cli-error.js'
+import { inheritNohup } from '../../core/nohup.js'
+import { hasShell } from '../../members/proc/shell.js'
+import { Watchdog } from '../../members/proc/watchdog.js'
+import { signalGroup } from './command-group.js'
+import { mustLeaveTerminal, relayTerminalKeys } from './terminal.js'
 
 /** Signals within this many milliseconds count as one: `npx` repeats the terminal's Ctrl-C. */
 export const SAME_SIGNAL_MS = 1_000
+
+/** Time from SIGTERM to SIGKILL for a program that must end, in milliseconds. */
+export const STOP_TIMEOUT_MS = 10_000
 
 /** The shell's exit codes for a program that is missing, and for one that cannot be executed. */
 const NOT_FOUND = 127
@@ -25,14 +33,10 @@ export function runChild(
   env: Readonly<Record<string, string>>,
   options: { readonly detached?: boolean; readonly onStart?: (child: ChildProcess) => void } = {},
 ): Promise<number> {
-  const [program = '', ...args] = command
+  const [program] = command
   const { detached = false, onStart } = options
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, {
-      stdio: 'inherit',
-      detached,
-      env: { ...process.env, ...env },
-    })
+    const child = spawnProgram(command, { detached, env: { ...process.env, ...env } })
     onStart?.(child)
     child.once('error', (error: NodeJS.ErrnoException) => {
       const reason = error.code === 'ENOENT' ? 'executable file not found in $PATH' : error.message
@@ -56,10 +60,10 @@ export function startProgram(
   argv: readonly string[],
   options: SpawnOptions,
 ): { child: ChildProcess | undefined; exited: Promise<number> } {
-  const [file = '', ...args] = argv
+  const [file] = argv
   let child: ChildProcess | undefined
   const exited = new Promise<number>((resolve, reject) => {
-    child = spawn(file, args, { stdio: 'inherit', ...options })
+    child = spawnProgram(argv, options)
       .on('error', reject)
       .once('exit', (code, signal) => resolve(code ?? toExitCode(signal!)))
   }).catch(({ code, message }: NodeJS.ErrnoException) => {
@@ -68,6 +72,39 @@ export function startProgram(
     return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE
   })
   return { child, exited }
+}
+
+/** Under `nohup`, the program outlasts a hangup, but still gets the terminal's other signals. */
+function spawnProgram(argv: readonly string[], options: SpawnOptions): ChildProcess {
+  const isMoved = !options.detached && mustLeaveTerminal()
+  const child = spawn(...inheritNohup(argv), {
+    stdio: 'inherit',
+    ...options,
+    ...(isMoved && { detached: true }),
+  })
+  const { pid } = child
+  if (isMoved && pid !== undefined) {
+    const exited = new AbortController()
+    // A signal to the shell's job reaches neither the program nor its children.
+    startWatchdog(pid, STOP_TIMEOUT_MS, exited.signal)
+    relayTerminalKeys(pid, exited.signal)
+    child.once('exit', () => {
+      if (child.killed) signalGroup(pid, 'SIGTERM')
+      exited.abort()
+    })
+  }
+  return child
+}
+
+/** Ends a group if this process ends before `until` aborts. Does nothing without a shell. */
+export function startWatchdog(groupId: number, timeoutMs: number, until: AbortSignal): void {
+  if (!hasShell()) return
+  const watchdog = new Watchdog(groupId, timeoutMs, ({ message }) =>
+    process.stderr.write(
+      `Warning: could not start the watchdog (${message}). If conclave is killed, end the command yourself.\n`,
+    ),
+  )
+  until.addEventListener('abort', () => watchdog.cancel())
 }
 
 /** Returns a shell's exit code for a program that a signal has ended. */

@@ -43,7 +43,7 @@ export const lock: Action<LockFlags> = async (context, args, { ttl = 10, wait })
       .catch((error) => {
         throw hasCode(error, 'busy') ? createBusyError(name, error) : error
       })
-    if (command.length > 0) return await runCommandWithLock(held, command)
+    if (command.length > 0) return await runCommandWithLock(held, command, session.ttlSeconds)
     const request = { key: Buffer.from(held.key) }
     const response = await context.client.rpc(KV.range, request, { intent: 'read' })
     // Leave out the value: this client stores the owner's name in it, but etcdctl stores nothing.
@@ -57,9 +57,13 @@ export const lock: Action<LockFlags> = async (context, args, { ttl = 10, wait })
   }
 }
 
-async function runCommandWithLock(held: Lock, command: readonly string[]): Promise<number> {
+async function runCommandWithLock(
+  held: Lock,
+  command: readonly string[],
+  ttlSeconds: number,
+): Promise<number> {
   const env = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: `${held.fencingToken}` }
-  const code = await runLockedCommand(command, env, held.signal).catch((error) => {
+  const code = await runLockedCommand(command, env, held.signal, ttlSeconds).catch((error) => {
     throw held.signal.aborted ? createExpiredError() : error
   })
   if (held.signal.aborted) throw createExpiredError()

@@ -1,59 +1,86 @@
 /** Runs the command of `conclave lock`, and passes signals on to it. */
 
 import type { ChildProcess } from 'node:child_process'
-import { closeSync, openSync } from 'node:fs'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { constants } from 'node:os'
 import { onShutdownSignals } from '../../core/interruption.js'
-import { hasShell } from '../../members/proc/shell.js'
-import { Watchdog } from '../../members/proc/watchdog.js'
-import { runChild, terminate } from './child.js'
+import { runChild, STOP_TIMEOUT_MS, startWatchdog, terminate } from './child.js'
+import { signalGroup, waitForGroup } from './command-group.js'
+import { hasTerminal, mustLeaveTerminal, relayTerminalKeys } from './terminal.js'
 
 const IS_WINDOWS = process.platform === 'win32'
-/** Time from the loss of the lock, or the end of this process, until SIGKILL, in milliseconds. */
-const KILL_MS = 10_000
-const POLL_INTERVAL_MS = 50
-/** The signals that programs send, besides those of {@link onShutdownSignals}. */
-const OTHER_SIGNALS = IS_WINDOWS ? [] : (['SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGALRM'] as const)
+/**
+ * Share of the TTL from the end of this process until SIGKILL. It stays below a half on a busy
+ * machine, and the lease has two thirds left.
+ */
+const WATCHDOG_TTL_SHARE = 0.4
+/**
+ * The signals that would end this process, besides those of {@link onShutdownSignals}, those that
+ * report a fault in its own code, and SIGPROF, which V8's profiler uses.
+ */
+const OTHER_SIGNALS = (
+  [
+    'SIGQUIT',
+    'SIGUSR1',
+    'SIGUSR2',
+    'SIGALRM',
+    'SIGVTALRM',
+    'SIGABRT',
+    'SIGXCPU',
+    'SIGIO',
+    'SIGPWR',
+    'SIGSTKFLT',
+  ] as const
+).filter((name) => !IS_WINDOWS && name in constants.signals)
 /** A terminal sends these to the command itself, and many programs exit at once on a second one. */
 const KEY_SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGQUIT', 'SIGBREAK']
+/** After one of these, the command's group ends with the command. */
+const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGQUIT']
 
 /**
- * Runs a command like {@link runChild}, in its own process group. The group gets each signal that
- * would end this process, and SIGTERM if `lost` aborts or a signal kills the command. The call then
- * settles only when the group is empty. SIGKILL follows 10 s after `lost` has aborted.
+ * Runs a command like {@link runChild}, in its own process group. The command alone gets each signal
+ * that would end this process.
  *
- * With a controlling terminal, and on Windows, the command takes the place of the group.
+ * The group gets SIGTERM if `lost` aborts, a signal kills the command, or the command exits after
+ * SIGTERM, SIGINT or SIGQUIT. The call then settles only when nothing in the group runs. SIGKILL
+ * follows 10 s after `lost` has aborted, and within half the TTL if this process is killed.
+ *
+ * On Windows, and with a controlling terminal unless under `nohup`, the command takes the place of
+ * the group.
  */
 export async function runLockedCommand(
   command: readonly string[],
   env: Readonly<Record<string, string>>,
   lost: AbortSignal,
+  ttlSeconds: number,
 ): Promise<number> {
   lost.throwIfAborted()
-  const hasGroup = !IS_WINDOWS && !hasTerminal()
-  const sent = new Set<NodeJS.Signals>()
+  const hasKeys = IS_WINDOWS || hasTerminal()
+  const hasGroup = !hasKeys || mustLeaveTerminal()
   const done = new AbortController()
   let child: ChildProcess | undefined
-  let watchdog: Watchdog | undefined
+  let isStopping = false
   let killTimer: NodeJS.Timeout | undefined
 
-  const send = (signal: NodeJS.Signals) => {
+  const signalAll = (signal: NodeJS.Signals) => {
     if (child?.pid === undefined) return
-    sent.add(signal)
     if (hasGroup) signalGroup(child.pid, signal)
     else terminate(child, signal)
   }
   const forward = (signal: NodeJS.Signals) => {
-    if (hasGroup || !KEY_SIGNALS.includes(signal)) send(signal)
+    if (child?.pid === undefined) return
+    isStopping ||= STOP_SIGNALS.includes(signal)
+    if (!(hasKeys && KEY_SIGNALS.includes(signal))) terminate(child, signal)
   }
   const onLost = () => {
-    send('SIGTERM')
-    killTimer = setTimeout(() => send('SIGKILL'), KILL_MS)
+    signalAll('SIGTERM')
+    killTimer = setTimeout(() => signalAll('SIGKILL'), STOP_TIMEOUT_MS)
   }
   const onStart = (started: ChildProcess) => {
     child = started
-    if (hasGroup && started.pid !== undefined && hasShell())
-      watchdog = new Watchdog(started.pid, KILL_MS, warnWithoutWatchdog)
+    if (!hasGroup || started.pid === undefined) return
+    const timeoutMs = Math.min(STOP_TIMEOUT_MS, ttlSeconds * 1_000 * WATCHDOG_TTL_SHARE)
+    startWatchdog(started.pid, timeoutMs, done.signal)
+    if (hasKeys) relayTerminalKeys(started.pid, done.signal)
   }
   lost.addEventListener('abort', onLost, { signal: done.signal })
   onShutdownSignals(forward, done.signal)
@@ -62,42 +89,12 @@ export async function runLockedCommand(
     return await runChild(command, env, { detached: hasGroup, onStart })
   } finally {
     if (hasGroup && child?.pid !== undefined) {
-      // If our SIGTERM has killed the command, the rest of the group has it too.
-      const { signalCode } = child
-      if (signalCode !== null && !(signalCode === 'SIGTERM' && sent.has(signalCode)))
-        send('SIGTERM')
-      // What outlasts SIGKILL is a zombie or belongs to another user, and may stay forever.
-      while (sent.size > 0 && !sent.has('SIGKILL') && signalGroup(child.pid, 0))
-        await sleep(POLL_INTERVAL_MS)
+      isStopping ||= child.signalCode !== null
+      if (isStopping && !lost.aborted) signalAll('SIGTERM')
+      if (isStopping || lost.aborted) await waitForGroup(child.pid)
     }
-    watchdog?.cancel()
     clearTimeout(killTimer)
     done.abort()
     for (const signal of OTHER_SIGNALS) process.off(signal, forward)
   }
-}
-
-/** Whether this process has a controlling terminal, even if its streams are redirected. */
-function hasTerminal(): boolean {
-  try {
-    closeSync(openSync('/dev/tty', 'r'))
-    return true
-  } catch {
-    return false
-  }
-}
-
-/** Returns whether the group has a process, even one that this user may not signal. */
-function signalGroup(groupId: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    return process.kill(-groupId, signal)
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM'
-  }
-}
-
-function warnWithoutWatchdog({ message }: Error): void {
-  process.stderr.write(
-    `Warning: could not start the watchdog (${message}). If conclave is killed, end the command yourself.\n`,
-  )
 }

@@ -5,6 +5,7 @@ import type { Writable } from 'node:stream'
 import { sleep } from '../../../client/host/clock.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import { STOP_AT_END_OF_INPUT } from '../../core/interruption.js'
+import { inheritNohup } from '../../core/nohup.js'
 import { forwardLines } from './output-lines.js'
 import { hasShell, SHELL } from './shell.js'
 import { Watchdog } from './watchdog.js'
@@ -74,13 +75,13 @@ export class ProcessGroup {
 
   constructor({ argv, env, cwd }: Program, { stopTimeoutMs, output, onLine }: ProcessGroupOptions) {
     const usesShell = hasShell()
-    const [file, ...args] = usesShell ? [...LAUNCHER, ...argv] : argv
+    const [file, args] = inheritNohup(usesShell ? [...LAUNCHER, ...argv] : argv)
     const onError = (error: Error) => {
       onLine(`cannot start: ${error.message}`)
       this.kill()
     }
     this.#stopTimeoutMs = stopTimeoutMs
-    this.#child = spawn(file!, args, {
+    this.#child = spawn(file, args, {
       env: usesShell ? env : { ...(env ?? process.env), [STOP_AT_END_OF_INPUT]: '1' },
       cwd,
       detached: HAS_GROUPS,

@@ -12,6 +12,7 @@ const SCRIPT = `
 trap '' HUP INT TERM
 if read -r signalled; then read -r end; else kill -s TERM -- "-$1"; fi
 seconds=$2
+command -p sleep "$3"
 while kill -s 0 -- "-$1"; do
   if [ "$seconds" -le 0 ]; then kill -s KILL -- "-$1"; exit; fi
   command -p sleep 1
@@ -22,9 +23,11 @@ done`
 export class Watchdog {
   readonly #shell: ChildProcess
 
-  /** @param timeoutMs time from SIGTERM to SIGKILL, rounded up to seconds. */
+  /** @param timeoutMs time from SIGTERM to SIGKILL. */
   constructor(groupId: number, timeoutMs: number, onError: (error: Error) => void) {
-    const args = ['conclave-watchdog', String(groupId), String(Math.ceil(timeoutMs / 1000))]
+    // Where `sleep` takes only whole seconds, it fails for the fraction, and SIGKILL comes earlier.
+    const [seconds, fraction] = (timeoutMs / 1000).toFixed(3).split('.')
+    const args = ['conclave-watchdog', String(groupId), seconds!, `0.${fraction}`]
     this.#shell = spawn(SHELL, ['-c', SCRIPT, ...args], {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,

@@ -4,6 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import { isatty } from 'node:tty'
 import { onShutdownSignals } from '../../core/interruption.js'
 import { SAME_SIGNAL_MS, startProgram, terminate, toExitCode } from '../../etcd/commands/child.js'
+import { mustLeaveTerminal } from '../../etcd/commands/terminal.js'
 
 const IS_WINDOWS = process.platform === 'win32'
 
@@ -60,5 +61,5 @@ export class UserProgram {
 
 /** Whether the program has received the signal too. Many programs exit at once on a second one. */
 function isFromTerminal(name: NodeJS.Signals): boolean {
-  return IS_WINDOWS || (name === 'SIGINT' && [0, 1, 2].some(isatty))
+  return IS_WINDOWS || (name === 'SIGINT' && ([0, 1, 2].some(isatty) || mustLeaveTerminal()))
 }

@@ -1,12 +1,10 @@
 /** The program after `conclave register --`. */
 
 import type { ChildProcess } from 'node:child_process'
-import { startProgram, terminate } from '../../etcd/commands/child.js'
+import { STOP_TIMEOUT_MS, startProgram, terminate } from '../../etcd/commands/child.js'
+import { signalGroup } from '../../etcd/commands/command-group.js'
 import { hasShell } from '../../members/proc/shell.js'
 import { Watchdog } from '../../members/proc/watchdog.js'
-
-/** Time from SIGTERM to SIGKILL for a program that must end, in milliseconds. */
-const STOP_TIMEOUT_MS = 10_000
 
 /**
  * Runs a program. Where there is a shell, the program has its own process group, so that Ctrl-C
@@ -27,7 +25,8 @@ export class RegisteredProgram {
     if (groupId !== undefined) this.#watchdog = new Watchdog(groupId, STOP_TIMEOUT_MS, onError)
     this.exited = exited.finally(() => {
       this.#child = undefined
-      if (groupId !== undefined) terminateGroup(groupId)
+      // A shell script may have left its server behind.
+      if (groupId !== undefined) signalGroup(groupId, 'SIGTERM')
       this.#watchdog?.cancel()
     })
   }
@@ -43,14 +42,5 @@ export class RegisteredProgram {
     const timer = setTimeout(() => this.signal('SIGKILL'), STOP_TIMEOUT_MS)
     await this.exited
     clearTimeout(timer)
-  }
-}
-
-/** Stops the processes that a program has left, as a shell script does with its server. */
-function terminateGroup(groupId: number): void {
-  try {
-    process.kill(-groupId, 'SIGTERM')
-  } catch {
-    // The group is empty.
   }
 }
