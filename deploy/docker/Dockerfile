@@ -21,6 +21,8 @@ RUN mkdir -p image/bin image/dist/package image/dist/server/cli volume \
  && chmod -R a+rX image
 
 FROM node:26-trixie-slim
+# An init process collects the orphans of a command under `conclave lock`, which Node cannot.
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 COPY --from=build /src/image /opt/conclave
 COPY --from=build --chown=1000:1000 /src/volume /var/lib/conclave
 ENV PATH=/opt/conclave/bin:$PATH \
@@ -35,5 +37,7 @@ VOLUME /var/lib/conclave
 EXPOSE 2379 2380 2381
 HEALTHCHECK --interval=10s --timeout=10s --start-period=5m \
   CMD ["node", "/opt/conclave/health-check.mjs", "/readyz"]
-ENTRYPOINT ["conclave"]
+# tini then also works below another init process, as with `docker run --init`.
+ENV TINI_SUBREAPER=1
+ENTRYPOINT ["tini", "--", "conclave"]
 CMD ["server"]

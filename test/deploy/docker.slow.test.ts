@@ -7,9 +7,11 @@ import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { LocalMachine, type Variables } from '../support/deploy/local-machine.js'
+import { NAMESPACE_TOOLS } from '../support/processes/host.js'
 import { waitFor } from '../support/processes/process-cluster.js'
-import { describeWithTools, REGISTRY } from '../support/skip.js'
+import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
 import { run } from '../support/tools/command-run.js'
+import { findTool } from '../support/tools/find-tool.js'
 import { buildImage, type Image } from './dockerfile.js'
 
 const BUILD_MS_MAX = 600_000
@@ -37,13 +39,17 @@ function start(variables: Variables = {}): void {
   })
 }
 
-describeWithTools(REGISTRY, 'the image', () => {
+describeWithTools({ ...REGISTRY, tini: findTool('tini', 'TINI_BIN') }, 'the image', () => {
   beforeAll(async () => {
     machines = await LocalMachine.create('container', 'other')
     container = machines[0]!
     image = await buildImage(container.root, machines[1]!.root)
   }, BUILD_MS_MAX)
-  afterEach(() => container.member?.end())
+  afterEach(async () => {
+    // SIGKILL would end only the init process. A second signal ends the member at once.
+    if (container.member?.isUp) container.member.signal('SIGINT')
+    await container.member?.end('SIGTERM')
+  })
   afterAll(() => Promise.all(machines.map((machine) => machine.remove())))
 
   test('adds less than 40 MB to its base, and no development files', () => {
@@ -60,6 +66,21 @@ describeWithTools(REGISTRY, 'the image', () => {
     expect(USER).toMatch(/^[1-9]\d*:[1-9]\d*$/)
     expect(image.owners).toEqual({ [VOLUME!]: USER })
   })
+
+  testWithTools(
+    NAMESPACE_TOOLS,
+    'has an init process, which collects the orphans of a locked command',
+    async () => {
+      expect(image.packages).toEqual([words('ENTRYPOINT')[0]])
+      start()
+      await container.waitUntilReady()
+      const script =
+        'orphan=$(sleep 0.2 >&- & echo $!); while kill -0 $orphan; do sleep 0.1; done; exit 3'
+      const lock = ['--endpoints=http://localhost:2379', 'lock', 'a', '--', 'sh', '-c', script]
+      const unshare = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc']
+      expect(await exec([...unshare, ...words('ENTRYPOINT'), ...lock])).toMatchObject({ code: 3 })
+    },
+  )
 
   test('keeps its keys in the volume across a restart', async () => {
     start()

@@ -1,6 +1,6 @@
 /**
  * Runs the steps of our Dockerfile without Docker. Each stage is a directory, and the programs of
- * this machine stand for the base image. Only the syntax that our files use is supported.
+ * this machine stand for the base image and its Debian packages. Only the syntax that our files use is supported.
  */
 
 import { execFile } from 'node:child_process'
@@ -11,6 +11,8 @@ import { parseVariables, type Variables } from '../support/deploy/local-machine.
 import { getRegistryEnvironment } from '../support/processes/environment.js'
 
 const STEP_MS_MAX = 300_000
+const INSTALLS_PACKAGE =
+  /^apt-get update && apt-get install -y --no-install-recommends (\S+) && rm /
 
 /** The settings of a stage. */
 export interface Image {
@@ -19,6 +21,8 @@ export interface Image {
   readonly instructions: Record<string, string>
   /** The `--chown` of each path that was copied with one. */
   readonly owners: Record<string, string>
+  /** The Debian packages that the stage installs. */
+  readonly packages: string[]
 }
 
 /** Builds the image into `root`. Earlier stages go to `scratch`. @throws if a step fails. */
@@ -31,13 +35,17 @@ export async function buildImage(root: string, scratch: string): Promise<Image> 
     const text = words.join(' ')
     if (keyword === 'FROM') {
       stage = words[2] === undefined ? root : join(scratch, words[2])
-      image = { variables: {}, instructions: {}, owners: {} }
+      image = { variables: {}, instructions: {}, owners: {}, packages: [] }
     }
     image.instructions[keyword] = text
     const locate = (path: string) =>
       join(stage, resolve(image.instructions['WORKDIR'] ?? '/', path))
     mkdirSync(locate('.'), { recursive: true })
-    if (keyword === 'RUN') await runStep(text, locate('.'))
+    if (keyword === 'RUN') {
+      const [, name] = INSTALLS_PACKAGE.exec(text) ?? []
+      if (name === undefined) await runStep(text, locate('.'))
+      else image.packages.push(name)
+    }
     if (keyword === 'ENV') {
       const expanded = words.map((word) => word.replace('$PATH', process.env['PATH']!))
       Object.assign(image.variables, parseVariables(expanded))
