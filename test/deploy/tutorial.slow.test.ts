@@ -98,8 +98,9 @@ describeWithTools({ ...REGISTRY, ...HOST_TOOLS, postgres }, 'three servers', () 
       })
       expect([command, output.code === 0 || output]).toEqual([command, true])
     }
-    const [init, pack, add, path] = installation!
-    expect([pack, path]).toEqual([
+    const [init, build, pack, add, path] = installation!
+    expect([build, pack, path]).toEqual([
+      'npm ci --prefix ../conclave',
       'npm pack ../conclave',
       'export PATH="$PWD/node_modules/.bin:$PATH"',
     ])

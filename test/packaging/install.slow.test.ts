@@ -7,14 +7,14 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { basename, delimiter, dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
-import { byDepth, sampleCases } from '../support/depth.js'
+import { sampleCases } from '../support/depth.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
-import { endWithParent } from '../support/processes/end-with-parent.js'
 import { getRegistryEnvironment } from '../support/processes/environment.js'
 import { ProcessCluster, waitFor } from '../support/processes/process-cluster.js'
 import { describeWithTools, REGISTRY, testWithTools } from '../support/skip.js'
@@ -24,8 +24,11 @@ import { LOCKS_ON_DISK, LOCKS_WITH_CLIENT } from './programs.js'
 const COMMAND_MS_MAX = 600_000
 jest.setTimeout(2 * COMMAND_MS_MAX)
 
+/** Node 26 brings npm 11. npm 12 runs no script of a dependency. */
+const NPMS = { 'npm 11': findTool('npm', 'NPM_BIN'), 'npm 12': process.env['NPM12_BIN'] }
 const MANAGERS = {
-  npm: 'npm',
+  // The test of the tutorial installs the package file with npm 11.
+  npm: NPMS['npm 12'] ?? 'npm',
   pnpm: findTool('pnpm', 'PNPM_BIN'),
   yarn: findTool('yarn4', 'YARN4_BIN'),
 }
@@ -58,7 +61,7 @@ test('waits for a lock', async () => {
   await stop()
 }, 30_000)`
 
-/** Holds the clone `conclave`, with both package files in it, and the projects. */
+/** Holds the projects, and the folder `conclave` with both package files. */
 let directory: string
 let env: NodeJS.ProcessEnv
 
@@ -75,8 +78,8 @@ async function writeFiles(at: string, files: Record<string, string | object>): P
     await writeFile(join(at, name), typeof content === 'string' ? content : JSON.stringify(content))
 }
 
-async function createProject(): Promise<string> {
-  const at = await mkdtemp(join(directory, 'project-'))
+async function createProject(parent = directory): Promise<string> {
+  const at = await mkdtemp(join(parent, 'project-'))
   await writeFiles(at, { 'package.json': {} })
   return at
 }
@@ -97,22 +100,37 @@ async function runIn(at: string, manager: Manager, source: string, ...args: stri
   return run(at, process.execPath, 'main.mjs', ...args)
 }
 
-async function expectReadmeProgramToWork(at: string): Promise<void> {
-  const [, source] = /^```js.*\n([\s\S]*?)^```$/m.exec(await readFile('README.md', 'utf8'))!
-  await writeFiles(at, { 'service.mjs': source!.replace('listen(0)', "listen(0, '127.0.0.1')") })
+/** Returns the lines of a page's first code block in this language that contains the text. */
+async function readBlock(page: string, language: string, text: string): Promise<string[]> {
+  const pattern = new RegExp(`^ *\`{3}${language}\\b.*\\n([^]*?)\\n *\`{3}$`, 'gm')
+  const blocks = [...(await readFile(page, 'utf8')).matchAll(pattern)].map(([, block]) => block!)
+  return blocks.find((block) => block.includes(text))!.split('\n')
+}
+
+/** Returns the commands with which a page installs conclave from the clone. */
+async function readInstallation(page: string): Promise<string[]> {
+  const lines = await readBlock(page, 'sh', '../conclave')
+  return lines.filter((line) => line.startsWith('npm ')).map((line) => line.replace(/ +#.*/, ''))
+}
+
+/** Runs the README's program with the README's last command, until it has done its work. */
+async function expectReadmeProgramToWork(at: string, PATH: string): Promise<void> {
+  const source = (await readBlock('README.md', 'js', 'Coordinator')).join('\n')
+  const end = `const { log } = console, seen = new Set()
+    console.log = (line) => {
+      log(line)
+      if (seen.add(line.includes('leads')).size === 2) process.exit()
+    }`
+  const program = `${end}\n${source.replace('listen(0)', "listen(0, '127.0.0.1')")}`
+  await writeFiles(at, { 'service.mjs': program })
+  const line = (await readBlock('README.md', 'sh', 'conclave up')).at(-1)!
   const port = await findConsecutivePorts(6)
-  const args = ['up', `--port=${port}`, '--', 'node', 'service.mjs']
-  const child = spawn(join(at, 'node_modules/.bin/conclave'), args, { cwd: at, env })
-  endWithParent(child)
-  const closed = once(child, 'close')
-  let output = ''
-  for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (chunk) => {
-      output += chunk
-      if (!child.killed && / leads\n/.test(output) && /token \d+\n/.test(output)) child.kill()
-    })
-  const [code] = await closed
-  expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/order 7 locked/) })
+  const output = await runLines(at, PATH, [line.replace(' up ', ` up --port=${port} `)])
+  expect(output).toMatch(/order 7 locked, token \d+\n/)
+}
+
+function runLines(at: string, PATH: string, lines: readonly string[]): Promise<string> {
+  return run(at, 'env', `PATH=${PATH}`, 'sh', '-ec', lines.join('\n'))
 }
 
 async function measureInstalledBytes(at: string): Promise<number> {
@@ -134,7 +152,6 @@ describeWithTools(REGISTRY, 'installing', () => {
     env['YARN_ENABLE_TELEMETRY'] = '0'
     env['YARN_ENABLE_IMMUTABLE_INSTALLS'] = '0'
     env['YARN_GLOBAL_FOLDER'] = join(directory, 'yarn')
-    await run(directory, 'git', 'clone', '--quiet', ROOT, 'conclave')
     for (const packed of await Promise.all([Packed.make(), Packed.make('conclave-client')])) {
       await cp(packed.tarball, join(directory, 'conclave', basename(packed.tarball)))
       await packed.remove()
@@ -142,43 +159,52 @@ describeWithTools(REGISTRY, 'installing', () => {
   })
   afterAll(() => rm(directory, { recursive: true, force: true }))
 
-  describe('from a fresh clone', () => {
-    test('npm pack names the remedy and writes no file if it cannot build', async () => {
-      const out = await mkdtemp(join(directory, 'out-'))
-      const flags = [
-        '--offline',
-        `--cache=${join(directory, 'empty')}`,
-        `--pack-destination=${out}`,
-      ]
-      await expect(run(join(directory, 'conclave'), 'npm', 'pack', ...flags)).rejects.toThrow(
-        /Could not build conclave.* Run `npm ci` in /,
-      )
-      expect(await readdir(out)).toEqual([])
-    })
+  test.each(['guide/getting-started.md', 'reference/installing.md'])(
+    'docs/%s links the clone as the README does',
+    async (page) => {
+      expect(await readInstallation(`docs/${page}`)).toEqual(await readInstallation('README.md'))
+    },
+  )
 
-    test('npm 10 builds nothing for npm pack --ignore-scripts', async () => {
-      const clone = join(directory, 'conclave')
-      const variables = ['npm_command=pack', 'npm_config_ignore_scripts=true']
-      await run(clone, 'env', ...variables, process.execPath, 'scripts/prepare.mjs')
-      expect(await readdir(clone)).not.toContain('dist')
-    })
+  for (const [name, npm] of Object.entries(NPMS))
+    describeWithTools({ [name]: npm }, `beside a fresh clone, with ${name}`, () => {
+      let parent: string
+      let PATH: string
+      beforeAll(async () => {
+        parent = await mkdtemp(join(directory, 'clone-'))
+        PATH = `${dirname(npm!)}${delimiter}${env['PATH']}`
+        await run(parent, 'git', 'clone', '--quiet', ROOT, 'conclave')
+      })
 
-    test('npm ci --omit=dev installs no compiler', async () => {
-      const clone = join(directory, 'conclave')
-      await run(clone, 'npm', 'ci', '--omit=dev')
-      expect(await readdir(join(clone, 'node_modules'))).not.toContain('typescript')
-    })
+      test('npm pack names the remedy, and writes no file', async () => {
+        const at = await createProject(parent)
+        await expect(runLines(at, PATH, ['npm pack ../conclave'])).rejects.toThrow(
+          /Could not build conclave.* Run `npm ci/,
+        )
+        expect(await readdir(at)).toEqual(['package.json'])
+      })
 
-    const link = ['a link', '../conclave']
-    test.each(byDepth([link], [link, ['a git URL', `git+file://${ROOT}`]]))(
-      "%s runs the README's program",
-      async (_, source) => {
-        const at = await createProject()
-        await run(at, 'npm', 'install', source!)
-        await expectReadmeProgramToWork(at)
-      },
-    )
-  })
+      test("the README's commands run its program", async () => {
+        const at = await createProject(parent)
+        await runLines(at, PATH, await readInstallation('README.md'))
+        await expectReadmeProgramToWork(at, PATH)
+      })
+
+      if (name === 'npm 12')
+        test('a package file that is installed for the whole system runs a member with users', async () => {
+          const at = await createProject(parent)
+          const [build, pack] = await readInstallation('docs/guide/nestjs.md')
+          expect(build).toBe((await readInstallation('README.md'))[0])
+          const [add] = await readBlock('docs/operations/deployment/systemd.md', 'sh', '.tgz')
+          const lines = [pack!, add!.replace('sudo ', '').replace('/usr/local', 'system')]
+          // The test before has built the clone, unless this one runs alone.
+          if (!existsSync(join(parent, 'conclave/dist'))) lines.unshift(build!)
+          await runLines(at, PATH, lines)
+          const up = ['up', '--size=1', `--port=${await findConsecutivePorts(2)}`, '--']
+          const command = join(at, 'system/bin/conclave')
+          expect(await run(at, command, ...up, command, 'user', 'add', 'a:b')).toMatch(/created/)
+        })
+    })
 
   describe('conclave with npm', () => {
     let at: string

@@ -73,7 +73,7 @@ function describePreparation({ platform, image }: ClusterInfo, dir: string): str
   const build = `  docker build -f deploy/docker/Dockerfile -t conclave:${CONCLAVE_VERSION} .`
   const lines = {
     systemd: [
-      'On each machine, install Node and the file that "npm pack" writes in the repository of conclave:',
+      'On each machine, install Node and the file that "npm ci && npm pack" writes in the repository of conclave:',
       `  sudo npm install --global --prefix /usr/local ./conclave-${CONCLAVE_VERSION}.tgz`,
     ],
     compose: ['On each machine, build the image in the repository of conclave:', build],
