@@ -72,7 +72,7 @@ export {
   SortTarget,
   type UserUsage,
 } from './wire/generated/rpc.js'
-export { Auth, History, Maintenance } from './wire/methods.js'
+export { Auth, Cluster, History, Maintenance } from './wire/methods.js'
 export {
   ADDITION_MAX,
   applyChange,

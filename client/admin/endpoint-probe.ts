@@ -1,10 +1,11 @@
-/** Requests of `conclave doctor` and the dashboard that must go to one endpoint. */
+/** Requests of `conclave doctor`, `endpoint health` and the dashboard that must go to one endpoint. */
 
 import type { Connection } from '../connection/connection.js'
+import { ConclaveError } from '../errors.js'
 import { ClientLifeline } from '../lease/lifeline.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { AlarmAction, AlarmType } from '../wire/generated/rpc.js'
-import { Cluster, Maintenance } from '../wire/methods.js'
+import { Cluster, Lease, Maintenance } from '../wire/methods.js'
 import { parseSamples, type Sample } from './member-metrics.js'
 
 /** Asks one of a client's endpoints, without retries. Failures are `ConclaveError`s. */
@@ -38,15 +39,29 @@ export class EndpointProbe {
   }
 
   /**
-   * Returns the active alarms, with names such as `NOSPACE`. The request goes through the log, so a
-   * response proves a quorum.
+   * Resolves once a write has committed and this member has applied it. Changes no data, needs no
+   * permission, and also works during an alarm.
+   *
+   * @returns the active alarms, with names such as `NOSPACE`.
    */
-  async listAlarms(): Promise<(readonly [memberId: bigint, name: string | undefined])[]> {
+  async commitWrite(): Promise<(readonly [memberId: bigint, name: string])[]> {
+    const connection = this.#connection
     const options = { ...this.#options, endpoint: this.#endpoint }
+    // Some versions of etcd show the status only to root.
+    const readStatus = () =>
+      connection.call(Maintenance.status, {}, 'read', options).catch(ignore('permission-denied'))
+    const before = await readStatus()
     const request = { action: AlarmAction.GET }
-    const { alarms } = await this.#connection.call(Maintenance.alarm, request, 'read', options)
+    const { alarms } = await connection.call(Maintenance.alarm, request, 'read', options)
+    const after = await readStatus()
+    // That request goes through the log, except on a member of 0.7. A revocation always does, but
+    // the audit log records it. No lease has the id 0.
+    if (before && after && after.raftAppliedIndex <= before.raftIndex)
+      await connection
+        .call(Lease.leaseRevoke, { ID: 0n }, 'read', options)
+        .catch(ignore('lease-not-found', 'corrupt'))
     const names = new Map(Object.entries(AlarmType).map(([name, type]) => [type, name]))
-    return alarms.map(({ memberID, alarm }) => [memberID, names.get(alarm)])
+    return alarms.map(({ memberID, alarm }) => [memberID, names.get(alarm) ?? String(alarm)])
   }
 
   /** Opens a lifeline, and compares the ends of its connection. Undefined without a response. */
@@ -57,5 +72,12 @@ export class EndpointProbe {
     await lifeline.sayGoodbye()
     if (welcome === undefined) return lifeline.isUnsupported ? 'unsupported' : undefined
     return lifeline.compareEnds(welcome) === 'same' ? 'direct' : 'proxied'
+  }
+}
+
+/** Returns a function that throws its error, unless that has one of these codes. */
+function ignore(...codes: ConclaveError['code'][]) {
+  return (error: unknown): undefined => {
+    if (!(error instanceof ConclaveError && codes.includes(error.code))) throw error
   }
 }

@@ -7,12 +7,12 @@ import type { Client } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
 import { checkCluster } from '../../recipes/inspect/checks/cluster-checks.js'
 import { CLUSTER_CHECKS, createReport, type Report } from '../../recipes/inspect/checks/report.js'
-import { surveyCluster } from '../../recipes/inspect/checks/survey.js'
-import { PROBE_TIMEOUT_MS } from './member-probe.js'
+import { getSurveyor } from './cluster-survey.js'
 
 /** How long a report is used. Members come back without a change of any status, so those are shorter. */
 const KEPT_MS = { settled: 30_000, changing: 6_000 }
 const CHANGING_CHECKS: readonly string[] = ['connection', 'quorum', 'members']
+const STATUS_TIMEOUT_MS = 1_000
 const SURVEY_TIMEOUT_MS = 3_000
 /** After this time, a call returns the previous report while the checks wait for a member. */
 const WAIT_MS = 1_000
@@ -50,7 +50,7 @@ export async function readClusterReport(client: Client): Promise<Report> {
 /** Describes which endpoints respond. The errors of a status are its alarms, and a missing leader. */
 async function readStates({ endpoints, maintenance }: Client): Promise<string> {
   const states = endpoints.map((endpoint) =>
-    maintenance.status(endpoint, { timeoutMs: PROBE_TIMEOUT_MS }).then(
+    maintenance.status(endpoint, { timeoutMs: STATUS_TIMEOUT_MS }).then(
       ({ errors }) => [endpoint, [...errors].sort()],
       () => [endpoint],
     ),
@@ -59,11 +59,6 @@ async function readStates({ endpoints, maintenance }: Client): Promise<string> {
 }
 
 async function runChecks(client: Client): Promise<Report> {
-  const { endpoints, clock } = client
-  const survey = await surveyCluster({
-    endpoints,
-    findClient: (endpoint) => (endpoints.includes(endpoint) ? client : undefined),
-    request: { timeoutMs: SURVEY_TIMEOUT_MS },
-  })
-  return createReport(CLUSTER_CHECKS, checkCluster(survey, clock.wall()))
+  const survey = await getSurveyor(client).survey({ request: { timeoutMs: SURVEY_TIMEOUT_MS } })
+  return createReport(CLUSTER_CHECKS, checkCluster(survey, client.clock.wall()))
 }

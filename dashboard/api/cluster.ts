@@ -1,55 +1,67 @@
 /** Queries and actions for the members of the cluster and their alarms. */
 
-import { type Alarm, ConclaveError, type Member } from '../../client/index.js'
+import { type Alarm, ConclaveError } from '../../client/index.js'
 import { describeValue, invalidArgument, messageOf } from '../../client/internal.js'
+import { isRefusal } from '../../recipes/inspect/checks/auth-state.js'
+import {
+  countTolerated,
+  findWriteFailure,
+  judgeMember,
+  judgeQuorum,
+  listAlarms,
+} from '../../recipes/inspect/checks/health.js'
+import type { Survey, SurveyedMember } from '../../recipes/inspect/checks/survey.js'
+import { getSurveyor } from './cluster-survey.js'
 import type { Context } from './context.js'
-import { getLastMembers, listMembers } from './member-list.js'
-import { findProbe, PROBE_TIMEOUT_MS, type Probe, probeEndpoint } from './member-probe.js'
 import type { Params } from './params.js'
 
-/** Time limit of the second request for alarms, which get no response without a quorum. */
-const ALARMS_RETRY_MS = 300
+const ALARM_KINDS: Readonly<Record<string, Alarm['kind']>> = {
+  NOSPACE: 'no-space',
+  CORRUPT: 'corrupt',
+}
+
+/** The metrics that the page shows. */
+const METRICS = [
+  'conclave_heap_quota_bytes',
+  'conclave_heap_quota_used_bytes',
+  'process_resident_memory_bytes',
+  'etcd_mvcc_range_total',
+  'etcd_mvcc_put_total',
+  'etcd_mvcc_delete_total',
+  'etcd_mvcc_txn_total',
+] as const
 
 const NO_STATUS = 'is up, but gave no status. A login that was idle needs a quorum to be renewed.'
+const NO_WRITES = 'is up, but a write through it has not committed. Check its disk and its network.'
 
 export const queries = {
-  async cluster(context: Context) {
-    const { client, request } = context
-    const list = (timeoutMs: number) =>
-      listMembers(client, { ...request, timeoutMs, linearizable: false })
-    const listAlarms = (timeoutMs: number) => client.maintenance.alarms({ ...request, timeoutMs })
-    const [listed, alarms, probes] = await Promise.all([
-      list(PROBE_TIMEOUT_MS).catch(() => undefined),
-      listAlarms(PROBE_TIMEOUT_MS)
-        .catch(() => listAlarms(ALARMS_RETRY_MS))
-        .then(
-          (list) => ({ list, problem: undefined }),
-          (error: unknown) => ({ list: [] as Alarm[], problem: messageOf(error) }),
-        ),
-      Promise.all(client.endpoints.map((endpoint) => probeEndpoint(context, endpoint))),
-    ])
-    const last = probes.some(({ responds }) => responds) ? getLastMembers(client) : undefined
-    // If the endpoint in use hangs, the second request goes to another one.
-    const members = listed ?? last ?? (await list(request.timeoutMs!))
-    const statuses = probes.flatMap(({ status }) => status ?? [])
+  async cluster({ client }: Context) {
+    const survey = await getSurveyor(client).surveyBriefly()
+    const { members, endpoints } = survey
+    if (members.length === 0) throw endpoints[0]!.error
+    const statuses = members.flatMap(({ status }) => status ?? [])
     const [newest] = statuses.filter((one) => one.leader).sort((a, b) => b.raftTerm - a.raftTerm)
-    const leaderIndex = statuses.find((one) => one.header.memberId === newest?.leader)?.raftIndex
-    const found = members.map((member) => findProbe(member, probes))
-    const rows = members.map((member, i) => describeMember(member, found[i], leaderIndex))
-    const voters = rows.filter(({ isLearner }) => !isLearner)
-    const up = voters.filter(({ state }) => state !== 'unreachable' && state !== 'not started')
+    const leaderIndex = members.find(({ id }) => id === newest?.leader)?.status?.raftIndex
     return {
-      members: rows.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
+      members: members.map((member) => describeMember(member, survey, leaderIndex)),
       leader: newest?.leader,
       term: newest?.raftTerm,
       revision: Math.max(0, ...statuses.map(({ header }) => header.revision)),
-      /** Voters that can still fail. Negative without a quorum. Members not asked count as up. */
-      tolerated: up.length - Math.floor(voters.length / 2) - 1,
-      alarms,
+      /** Voters that can still fail. Negative without a quorum, and undefined if that is unknown. */
+      tolerated: countTolerated(survey),
+      alarms: {
+        list: listAlarms(survey).map(([memberId = 0n, name = '']) => ({
+          memberId,
+          kind: ALARM_KINDS[name] ?? 'unknown',
+        })),
+        problem: judgeQuorum(survey) === 'commits' ? undefined : 'No write has committed.',
+      },
       /** Endpoints that do not respond, and that no member advertises. */
-      silentEndpoints: probes.flatMap((one) =>
-        one.status || found.includes(one) ? [] : one.endpoint,
+      silentEndpoints: endpoints.flatMap(({ endpoint, status }) =>
+        status || members.some(({ reading }) => reading?.endpoint === endpoint) ? [] : endpoint,
       ),
+      /** Endpoints of another cluster. */
+      foreignEndpoints: survey.foreignEndpoints.map(({ endpoint }) => endpoint),
     }
   },
 }
@@ -77,20 +89,20 @@ function readMemberId(params: Params): bigint {
   throw invalidArgument(`id must be a member id in decimal, not ${describeValue(text)}.`)
 }
 
-function describeMember(member: Member, probe: Probe | undefined, leaderIndex: number | undefined) {
-  const { id, name, clientUrls, isLearner } = member
-  const { status, metrics = {}, metricsProblem } = probe ?? {}
-  const state = findState(member, probe)
-  const problem = state === 'no status' ? NO_STATUS : probe?.problem
+function describeMember(member: SurveyedMember, survey: Survey, leaderIndex: number | undefined) {
+  const { id, name, listed, reading, status, metrics } = member
+  const health = judgeMember(member, survey)
+  const shown: Partial<Record<(typeof METRICS)[number], number>> = {}
+  for (const one of METRICS) for (const { value } of metrics?.list(one) ?? []) shown[one] = value
   return {
     id,
     name,
-    isLearner,
-    address: probe?.endpoint ?? clientUrls[0],
-    state,
-    problems: status?.errors ?? (problem === undefined ? [] : [problem]),
+    isLearner: listed?.isLearner ?? false,
+    address: reading?.endpoint ?? listed?.clientURLs[0],
+    state: health === 'down' || health === 'out of reach' ? ('unreachable' as const) : health,
+    problems: listProblems(member),
     version: status?.version,
-    conclaveVersion: probe?.conclaveVersion,
+    conclaveVersion: metrics?.list('conclave_version')[0]?.labels['version'],
     /** Log entries of the leader that the member has not applied. */
     lag:
       status && leaderIndex !== undefined
@@ -99,20 +111,19 @@ function describeMember(member: Member, probe: Probe | undefined, leaderIndex: n
     database: status && {
       // etcd applies the quota to the file, and conclave to the part of it that is in use.
       bytes:
-        metrics.conclave_heap_quota_bytes === undefined && metricsProblem === undefined
+        metrics && shown.conclave_heap_quota_bytes === undefined
           ? status.dbSizeBytes
           : status.dbSizeInUseBytes,
       fileBytes: status.dbSizeBytes,
-      limit: status.dbSizeQuotaBytes || metrics.etcd_server_quota_backend_bytes,
+      limit: status.dbSizeQuotaBytes || metrics?.find('etcd_server_quota_backend_bytes'),
     },
-    metrics,
-    metricsProblem: status && metricsProblem,
+    metrics: shown,
+    metricsProblem: status && reading?.metricsProblem,
   }
 }
 
-function findState({ name }: Member, probe: Probe | undefined) {
-  if (probe?.status) return 'up'
-  if (name === '') return 'not started'
-  if (probe === undefined || probe.isDenied) return 'not asked'
-  return probe.responds ? 'no status' : 'unreachable'
+function listProblems({ reading, status, hasResponded }: SurveyedMember): string[] {
+  if (findWriteFailure(reading) !== undefined) return [NO_WRITES, ...(status?.errors ?? [])]
+  if (status || !reading) return [...(status?.errors ?? [])]
+  return [hasResponded && !isRefusal(reading.error) ? NO_STATUS : messageOf(reading.error)]
 }

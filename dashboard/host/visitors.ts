@@ -5,8 +5,8 @@ import { type Client, ConclaveError, type Credentials } from '../../client/index
 import { sleep } from '../../client/internal.js'
 import { hasCode } from '../../recipes/core/errors.js'
 import { readAuthEnabled } from '../../recipes/inspect/checks/auth-state.js'
+import { listMembers } from '../api/cluster-survey.js'
 import { REQUEST_TIMEOUT_MS, type Visitor } from '../api/context.js'
-import { listMembers } from '../api/member-list.js'
 import { Refusal } from './responses.js'
 
 /** With more sessions, the one that has been unused longest ends. */

@@ -1,16 +1,17 @@
-/** No reading call of the SDK, the commands or the dashboard adds an entry to the log. */
+/** No reading call of the SDK, the commands or the dashboard adds an entry to the log, except to check health. */
 
 import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { runCommand } from '../../cli/run-command.js'
 import { type Client, op } from '../../client/index.js'
 import { isFixedLeaseId } from '../../client/wire/fixed-lease.js'
-import { createContext } from '../../dashboard/api/context.js'
+import { type Context, createContext } from '../../dashboard/api/context.js'
 import { Params } from '../../dashboard/api/params.js'
 import { SharedReads } from '../../dashboard/api/queues/shared-reads.js'
 import { QUERIES } from '../../dashboard/api/table.js'
 import * as recipes from '../../recipes/index.js'
 import { type Cluster, startCluster } from '../../server/index.js'
+import { cleanups } from '../support/cleanups.js'
 import { connectPatiently } from '../support/client/patient.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 
@@ -107,7 +108,6 @@ const CALLS: readonly (() => Promise<unknown>)[] = [
   () => client.lease.list(),
   () => client.lease.timeToLive(leases[0]!),
   () => client.cluster.list(),
-  () => client.maintenance.alarms(),
   () => client.maintenance.hash(),
   () => client.maintenance.hashKv(),
   () => client.maintenance.revisionAt(Date.now()),
@@ -178,17 +178,13 @@ test.each(CALLS.map((call) => [`${call}`.replace(/\s+/g, ' '), call] as const))(
   async (_, call) => expect(await countEntries(call)).toBe(0),
 )
 
+/** The list of alarms goes through the log, as in etcd, which shows that the cluster commits writes. */
+const WRITING = ['doctor', 'endpoint health', 'alarm list']
+
 test.each([
-  ...[
-    'get key',
-    'get --prefix conclave',
-    'du',
-    'doctor',
-    'lease list',
-    'member list',
-    'alarm list',
-  ],
-  ...['endpoint status', 'endpoint health', 'endpoint hashkv', 'auth status', 'user list'],
+  ...WRITING,
+  ...['get key', 'get --prefix conclave', 'du', 'lease list', 'member list'],
+  ...['endpoint status', 'endpoint hashkv', 'auth status', 'user list'],
   ...['user get ann', 'role list', 'role get staff', 'locks', 'locks shop/ledger', 'leaders'],
   ...['services', 'services shop', 'cron ls', 'cron history shop/report', 'queue ls'],
   ...['peek', 'dead', 'done', 'groups', 'stats'].map((verb) => `queue ${verb} mails`),
@@ -202,7 +198,7 @@ test.each([
     // The doctor reports the dead letter.
     if (code !== 0 && line !== 'doctor') throw new Error(`${stdout.read()}`)
   }
-  expect(await countEntries(execute)).toBe(0)
+  expect(await countEntries(execute)).toBe(WRITING.includes(line) ? 1 : 0)
 })
 
 test.each(Object.entries(QUERIES))('the query %s of the dashboard', async (query, read) => {
@@ -222,5 +218,24 @@ test.each(Object.entries(QUERIES))('the query %s of the dashboard', async (query
   const settings = { isReadOnly: true, prefix: 'conclave', sharedReads }
   const ask = async () =>
     read(await createContext({ client, isLoggedIn: false }, settings, params, undefined), params)
-  expect(await countEntries(ask)).toBe(0)
+  const isHealthCheck = query === 'cluster' || query === 'checkCluster'
+  expect(await countEntries(ask)).toBeLessThanOrEqual(isHealthCheck ? 1 : 0)
+})
+
+test('the Cluster view writes once in 3 s for all its pages, and not while others write', async () => {
+  const own = connectPatiently({ endpoints: cluster.endpoints })
+  cleanups.push(() => own.close())
+  let nowMs = 0
+  const clock = Object.create(own.clock, { now: { value: () => nowMs }, wall: { value: Date.now } })
+  const { endpoints, maintenance } = own
+  const context = { client: { clock, endpoints, maintenance } } as Context
+  const poll = (seconds: number, writes: boolean) =>
+    countEntries(async () => {
+      for (let i = 0; i < seconds; i++, nowMs += 1_000) {
+        await Promise.all([QUERIES.cluster(context), QUERIES.cluster(context)])
+        if (writes) await client.kv.put('key', '1')
+      }
+    })
+  expect(await poll(9, false)).toBe(3)
+  expect(await poll(9, true)).toBe(1 + 9)
 })

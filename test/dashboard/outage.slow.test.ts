@@ -50,7 +50,8 @@ describeShop('without a quorum', SHOP, ({ shop, open }) => {
 
     await waitFor('the token to expire', () => client.clock.now() > expiredMs)
     await idle.goto(`${url}#/cluster`)
-    await findRow(idle, 'Members', endpoints[0]!, 'up, no status').waitFor()
+    await findRow(idle, 'Members', members[0]!.name, 'no leader').waitFor()
+    await idle.getByText('is up, but gave no status').waitFor()
     expect(await findRow(idle, 'Members', 'unreachable').count()).toBe(2)
     expect(await findDefects(idle)).toEqual([])
 

@@ -1,20 +1,31 @@
 /**
  * Loaded into a member with `--import`, to fake faults of its machine. The query of this file's URL
  * chooses them: `writeMs` delays each log write, `version` replaces the release number, and SIGUSR2
- * moves the wall clock by `clockMs`, or back.
+ * moves the wall clock by `clockMs`, or back. With `hangWhile`, log writes wait while the file
+ * `<hangWhile>/<pid>` exists.
  */
 
 import fs from 'node:fs'
 import { registerHooks, syncBuiltinESMExports } from 'node:module'
 import { CONCLAVE_VERSION } from '../../server/config/version.js'
 
-const { writeMs, version, clockMs } = Object.fromEntries(new URL(import.meta.url).searchParams)
+const { writeMs, version, clockMs, hangWhile } = Object.fromEntries(
+  new URL(import.meta.url).searchParams,
+)
 
 if (writeMs !== undefined) {
   const { writev } = fs
   const delayed = (...args: Parameters<typeof writev>) =>
     setTimeout(writev, Number(writeMs), ...args)
   Object.assign(fs, { writev: delayed })
+  syncBuiltinESMExports()
+}
+
+if (hangWhile !== undefined) {
+  const { writev } = fs
+  const held = (...args: Parameters<typeof writev>): unknown =>
+    fs.existsSync(`${hangWhile}/${process.pid}`) ? setTimeout(held, 20, ...args) : writev(...args)
+  Object.assign(fs, { writev: held })
   syncBuiltinESMExports()
 }
 

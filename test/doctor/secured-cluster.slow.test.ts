@@ -126,8 +126,8 @@ describeWithTools({ openssl }, 'a secured cluster', () => {
   test('names a wrong password, and checks what needs no login', async () => {
     const report = await ask(undefined, '--user=viewer:wrong')
     expect(report).toMatchObject({ code: 1, found: ['error connection credentials'] })
-    expect(report.passed).toEqual(expect.arrayContaining(['quorum', 'clocks', 'backups']))
-    expect(report.unchecked).toEqual(['authentication', 'proxy', ...RECIPE_CHECKS])
+    expect(report.passed).toEqual(expect.arrayContaining(['clocks', 'backups']))
+    expect(report.unchecked).toEqual(['quorum', 'authentication', 'proxy', ...RECIPE_CHECKS])
   })
 
   test('names a certificate near its end, until it is renewed', async () => {

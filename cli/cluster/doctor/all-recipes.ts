@@ -4,9 +4,10 @@ import { ClientClock, nodeClock } from '../../../client/host/clock-node.js'
 import {
   checkRecipes,
   findClusterOffsetMs,
-  hasCode,
+  hasCommitted,
   Inspector,
   isLoginRefusal,
+  listReadings,
   type Outcome,
   RECIPE_CHECKS,
   type RecipeCheck,
@@ -16,7 +17,6 @@ import { toCliError } from '../../core/cli-error.js'
 import type { Connector } from './connector.js'
 
 const PAGE_SIZE = 1_000
-const PAGES_MAX = 10
 
 /** Runs the checks that are not in `skip`, through the endpoints that have worked in the survey. */
 export async function checkAllRecipes(
@@ -26,12 +26,8 @@ export async function checkAllRecipes(
   skip: readonly string[],
 ): Promise<Outcome[]> {
   const checks = RECIPE_CHECKS.filter((check) => !skip.includes(check))
-  const readings = [...survey.endpoints, ...survey.members.flatMap(({ reading }) => reading ?? [])]
-  // A user of etcd may be allowed to read keys, but not the status.
-  const isDenied = (error: unknown) => hasCode(error, 'permission-denied')
-  const usable = readings.filter(({ status, error }) => status?.leader || isDenied(error))
-  const { alarms } = survey
-  if (usable.length === 0 || (alarms?.status === 'rejected' && !isDenied(alarms.reason)))
+  const usable = listReadings(survey).filter(hasCommitted)
+  if (usable.length === 0)
     return checks.map((check) => ({ check, reason: 'It needs a quorum and a login.' }))
   const offsetMs = findClusterOffsetMs(survey)
   // By this machine's clock, every job could seem late.
@@ -44,18 +40,16 @@ export async function checkAllRecipes(
 async function checkPages(inspector: Inspector, check: RecipeCheck): Promise<Outcome[]> {
   const outcomes: Outcome[] = []
   const reasons = new Set<string>()
-  let [after, checked] = [undefined as string | undefined, 0]
+  let after: string | undefined
   try {
-    for (let pages = 0; pages === 0 || (after !== undefined && pages < PAGES_MAX); pages++) {
+    do {
       const nowMs = inspector.client.clock.wall()
       const page = await checkRecipes(inspector, check, { limit: PAGE_SIZE, after }, nowMs)
       outcomes.push(...page.findings)
       if (page.isPartial)
         reasons.add('Some keys were not read: the user may not, or there are too many.')
-      checked += page.checked
       after = page.next
-    }
-    if (after !== undefined) reasons.add(`Only the first ${checked} were checked.`)
+    } while (after !== undefined)
   } catch (error) {
     reasons.add(
       isLoginRefusal(error)

@@ -9,7 +9,7 @@ const HELP = `
 Checks:
   connection      endpoints that fail from here or belong to another cluster; a refused login
   quorum          no leader, or no majority stores a request
-  members         a member is down, cut off from another, or was never started
+  members         a member is down, cut off from another, commits no writes, or was never started
   alarms          NOSPACE or CORRUPT
   space           over 85% of the database or heap quota; less free disk space than
                   512 MiB or the size of the data; an etcd that does not compact, as a note
@@ -34,8 +34,8 @@ Checks:
                   a consumer, job or registration that the cluster refuses
   losses          work that a service has lost in the last hour
 
-It asks the endpoints, and the other members at their advertised URLs. It changes no data.
-Each request may take --command-timeout.
+It asks the endpoints, and the other members at their advertised URLs. It sends a write through
+each member, which changes no data. Each request may take --command-timeout.
 
 Exit code: 1 with an error, 3 with only warnings, otherwise 0.`
 

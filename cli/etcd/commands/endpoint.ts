@@ -8,13 +8,12 @@ import { ConclaveError } from '../../../client/errors.js'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import type { Client } from '../../../client/index.js'
 import type { Init } from '../../../client/wire/codec.js'
-import { AlarmAction } from '../../../client/wire/generated/rpc.js'
 import type { Method } from '../../../client/wire/method.js'
 import { Cluster, KV, Maintenance } from '../../../client/wire/methods.js'
 import type { Action, CliContext } from '../../core/cli-context.js'
 import { CliError, ExitCode, formatError, isLoginFailure } from '../../core/cli-error.js'
 import { createClient } from '../../core/connection/create-client.js'
-import { ALARM_NAMES, type EndpointAnswer, type EndpointHealth } from '../../core/output/output.js'
+import type { EndpointAnswer, EndpointHealth } from '../../core/output/output.js'
 import { formatHealth } from '../../core/output/simple.js'
 
 /** The flag that all endpoint commands accept. */
@@ -49,7 +48,7 @@ export const endpointHashKv: Action<EndpointFlags & { readonly rev?: number }> =
   return ExitCode.SUCCESS
 }
 
-/** Runs `endpoint health`: a linearizable read and a check for alarms. */
+/** Runs `endpoint health`: a linearizable read, a write and a check for alarms. */
 export const endpointHealth: Action<EndpointFlags> = async (context, _args, flags) => {
   const printer = context.clusterPrinter
   const endpoints = await resolveEndpoints(context, flags)
@@ -76,7 +75,7 @@ async function checkHealth(endpoint: string, client: Client): Promise<EndpointHe
   return { endpoint, isHealthy: error === '', tookMs, error }
 }
 
-/** Describes why an endpoint is unhealthy. Returns an empty string if it is healthy. */
+/** Describes why the client's only endpoint is unhealthy. Returns an empty string if it is healthy. */
 export async function findHealthProblem(client: Client): Promise<string> {
   try {
     const options = { intent: 'read' } as const
@@ -84,11 +83,9 @@ export async function findHealthProblem(client: Client): Promise<string> {
     await client.rpc(KV.range, { key: Buffer.from('health') }, options).catch((error) => {
       if (!(error instanceof ConclaveError && error.code === 'permission-denied')) throw error
     })
-    const request = { action: AlarmAction.GET }
-    const { alarms } = await client.rpc(Maintenance.alarm, request, options)
-    if (alarms.length === 0) return ''
-    const names = alarms.map(({ alarm }) => ALARM_NAMES[alarm] ?? `${alarm}`)
-    return `Active Alarm(s): ${[...new Set(names)].join(', ')}`
+    const alarms = await client.maintenance.probe(client.endpoints[0]!, {}).commitWrite()
+    const names = new Set(alarms.map(([, name]) => name))
+    return names.size === 0 ? '' : `Active Alarm(s): ${[...names].join(', ')}`
   } catch (error) {
     if (!(error instanceof ConclaveError)) throw error
     return formatError(error)

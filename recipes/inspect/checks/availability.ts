@@ -5,7 +5,16 @@ import { hasCode } from '../../core/errors.js'
 import { isUnixSocket } from './addresses.js'
 import { isLoginRefusal, isRefusal } from './auth-state.js'
 import { hasExpiredCertificate } from './certificates.js'
-import { type EndpointReading, parseMemberId } from './endpoint-reading.js'
+import type { EndpointReading } from './endpoint-reading.js'
+import {
+  findPresence,
+  findWriteFailure,
+  isConnected,
+  judgeMember,
+  judgeQuorum,
+  listAlarms,
+  listReadings,
+} from './health.js'
 import type { Finding, Outcome } from './report.js'
 import type { Survey, SurveyedMember } from './survey.js'
 
@@ -22,10 +31,9 @@ export function* checkConnection(survey: Survey): Iterable<Outcome> {
       remedy:
         'Remove it from the endpoints. If it should be a member, move its data directory elsewhere, and add it.',
     }
-  const errors = [
-    ...survey.endpoints.map(({ error }) => error),
-    survey.alarms?.status === 'rejected' && survey.alarms.reason,
-  ]
+  const errors = survey.endpoints.map(({ error, write }) =>
+    write?.status === 'rejected' ? write.reason : error,
+  )
   const refusal = errors.find(isLoginRefusal)
   if (refusal !== undefined)
     yield {
@@ -39,12 +47,13 @@ export function* checkConnection(survey: Survey): Iterable<Outcome> {
   for (const reading of survey.endpoints) {
     const { endpoint, status, error, metrics } = reading
     if (status || isRefusal(error) || hasExpiredCertificate(reading)) continue
+    if (findWriteFailure(reading) !== undefined) continue
     if (metrics?.find('etcd_server_has_leader') === 0 || hasCode(error, 'learner')) {
       yield { check, reason: `${endpoint}: a login needs a voting member with a quorum.` }
       continue
     }
     const member = survey.members.find((one) => one.reading?.endpoint === endpoint)
-    const state = member && findState(member, survey)
+    const state = member && findPresence(member, survey)
     if (state !== 'down') yield describeUnreachable(reading, state === 'up' ? member : undefined)
   }
 }
@@ -74,24 +83,21 @@ function describeError(error: unknown): string {
 }
 
 /** Checks that the cluster has a leader and commits entries. */
-export function* checkQuorum({ members, alarms, endpoints }: Survey): Iterable<Outcome> {
+export function* checkQuorum(survey: Survey): Iterable<Outcome> {
   const check = 'quorum'
   const finding = { check, severity: 'error', subject: 'cluster' } as const
-  const leaderless = members.filter(({ hasLeader }) => hasLeader === false)
-  if (alarms?.status === 'fulfilled' || isRefusal(alarms?.reason)) return
-  if (alarms !== undefined)
+  const quorum = judgeQuorum(survey)
+  const leaderless = survey.members.filter(({ hasLeader }) => hasLeader === false)
+  if (quorum === undefined)
+    yield { check, reason: 'No write could be sent. It needs a voting member and a login.' }
+  else if (quorum === 'no writes')
     yield {
       ...finding,
       problem: 'no quorum',
-      detail: `A member knows a leader, but no majority has stored a request. ${describeError(alarms.reason)}`,
+      detail: `A member knows a leader, but no majority has stored a request. ${describeError(listReadings(survey).map(findWriteFailure).find(Boolean))}`,
       remedy: 'Check that a majority of the members runs, and their disks and network.',
     }
-  else if (members.some(({ hasLeader }) => hasLeader)) {
-    // A leader steps down without a majority, so a member that responds normally is evidence.
-    if (!endpoints.some(({ status, error }) => status ?? isRefusal(error)))
-      yield { check, reason: 'A member knows a leader, but no endpoint has responded to a call.' }
-  } else if (leaderless.length === 0) yield { check, reason: 'No member has reported its leader.' }
-  else
+  else if (quorum === 'no leader')
     yield {
       ...finding,
       problem: 'no quorum',
@@ -101,30 +107,30 @@ export function* checkQuorum({ members, alarms, endpoints }: Survey): Iterable<O
     }
 }
 
-/** Finds members that are down, cut off or not started. */
+/** Finds members that are down, cut off, not started or unable to write. */
 export function* checkMembers(survey: Survey): Iterable<Outcome> {
   const check = 'members'
   const { members } = survey
   for (const member of members) {
-    const { name: subject, listed, reading, hasLeader } = member
-    const state = findState(member, survey)
+    const { name: subject, listed, reading } = member
+    const health = judgeMember(member, survey)
     const lost = members.filter((other) => isConnected(other, member) === false)
     const names = lost.map(({ name }) => name).join(', ')
-    if (listed?.name === '')
+    if (health === 'not started')
       yield {
         check,
         severity: 'warning',
         subject,
         problem: 'not started',
-        detail: `The member at ${listed.peerURLs.join(', ')} was added, but has never joined.`,
+        detail: `The member at ${listed!.peerURLs.join(', ')} was added, but has never joined.`,
         remedy: "Start it, or remove it with 'conclave member remove'.",
       }
-    else if (state === 'unknown')
+    else if (findPresence(member, survey) === 'unknown')
       yield {
         check,
         reason: `${subject}: it has not responded, and its peers do not show whether it runs.`,
       }
-    else if (state === 'down')
+    else if (health === 'down')
       yield {
         check,
         severity: 'error',
@@ -133,7 +139,7 @@ export function* checkMembers(survey: Survey): Iterable<Outcome> {
         detail: `${reading ? `It does not respond at ${reading.endpoint}, and` : 'It'} is disconnected from ${names}.`,
         remedy: 'Read its log, and restart or replace it before another member fails.',
       }
-    else if (hasLeader === false && members.some((other) => other.hasLeader))
+    else if (health === 'no leader' && members.some((other) => other.hasLeader))
       yield {
         check,
         severity: 'error',
@@ -141,6 +147,16 @@ export function* checkMembers(survey: Survey): Iterable<Outcome> {
         problem: 'no leader',
         detail: 'Other members have a leader, but this one has none, and serves no writes.',
         remedy: 'Check the network to its peers, its peer URLs and its peer certificate.',
+      }
+    else if (health === 'no writes' && judgeQuorum(survey) === 'commits')
+      yield {
+        check,
+        severity: 'error',
+        subject,
+        problem: 'no writes',
+        detail: `Other members commit writes, but this one does not. ${describeError(findWriteFailure(reading))}`,
+        remedy:
+          'Check its disk and its network, and restart or replace it before another member fails.',
       }
     else if (lost.some((other) => other.hasLeader))
       yield {
@@ -152,24 +168,6 @@ export function* checkMembers(survey: Survey): Iterable<Outcome> {
         remedy: 'Check the network between them, their peer URLs and their peer certificates.',
       }
   }
-}
-
-/**
- * A member that does not respond here is up if all members with a leader are connected to it. The
- * others count only if there is no leader, and their connections may just not have timed out yet.
- */
-function findState(member: SurveyedMember, { members }: Survey): 'up' | 'down' | 'unknown' {
-  if (member.hasResponded) return 'up'
-  const led = members.filter(({ hasLeader }) => hasLeader)
-  const views = (led.length > 0 ? led : members).map((other) => isConnected(other, member))
-  if (views.includes(false)) return 'down'
-  return led.length > 0 && views.includes(true) ? 'up' : 'unknown'
-}
-
-/** Undefined if `from` has not reported it. etcd lists only peers that it has been connected to. */
-function isConnected(from: SurveyedMember, to: SurveyedMember): boolean | undefined {
-  if (from === to || from.metrics === undefined) return undefined
-  return from.metrics.find('etcd_network_active_peers', { Remote: to.id.toString(16) }) === 1
 }
 
 const ALARMS: Readonly<Record<string, Pick<Finding, 'problem' | 'remedy'>>> = {
@@ -185,13 +183,13 @@ const ALARMS: Readonly<Record<string, Pick<Finding, 'problem' | 'remedy'>>> = {
 }
 
 /** Finds active alarms. Without a quorum or a login, takes those that single members know. */
-export function* checkAlarms({ members, alarms }: Survey): Iterable<Outcome> {
+export function* checkAlarms(survey: Survey): Iterable<Outcome> {
   const check = 'alarms'
-  const active = alarms?.status === 'fulfilled' ? alarms.value : members.flatMap(listKnownAlarms)
+  const { members } = survey
   // The metrics of etcd 3.4 have no alarms.
   if (!members.some(({ status, metrics }) => status ?? metrics?.find('etcd_network_known_peers')))
     yield { check, reason: 'No member has reported its alarms.' }
-  for (const [id, type = ''] of new Map(active.map((one) => [one.join(), one])).values())
+  for (const [id, type = ''] of listAlarms(survey))
     yield {
       check,
       severity: 'error',
@@ -199,17 +197,6 @@ export function* checkAlarms({ members, alarms }: Survey): Iterable<Outcome> {
       detail: 'The cluster refuses writes until the alarm is disarmed.',
       ...(ALARMS[type] ?? { problem: 'alarm: unknown', remedy: "Run 'conclave alarm list'." }),
     }
-}
-
-function listKnownAlarms({ status, metrics }: SurveyedMember) {
-  if (status !== undefined)
-    return status.errors.flatMap((text) => {
-      const [, id = '0', type] = /(?:memberID:(\d+)\s+)?alarm:(\w+)/.exec(text) ?? []
-      return type === undefined ? [] : [[BigInt(id), type] as const]
-    })
-  return (metrics?.list('etcd_debugging_server_alarms') ?? [])
-    .filter(({ value }) => value > 0)
-    .map(({ labels }) => [parseMemberId(labels['server_id']), labels['alarm_type']] as const)
 }
 
 /** Finds endpoints that do not lead straight to a member. */

@@ -4,6 +4,7 @@ import type { Client, MemberStatus, RequestOptions } from '../../../client/index
 import { type EndpointProbe, messageOf } from '../../../client/internal.js'
 
 type Sample = Awaited<ReturnType<EndpointProbe['readMetrics']>>[number]
+type Alarms = Awaited<ReturnType<EndpointProbe['commitWrite']>>
 
 const METRICS = [
   'conclave_backup_failing',
@@ -32,12 +33,17 @@ const METRICS = [
   'etcd_disk_wal_fsync_duration_seconds_bucket',
   'etcd_mvcc_db_total_size_in_bytes',
   'etcd_mvcc_db_total_size_in_use_in_bytes',
+  'etcd_mvcc_delete_total',
+  'etcd_mvcc_put_total',
+  'etcd_mvcc_range_total',
+  'etcd_mvcc_txn_total',
   'etcd_network_active_peers',
   'etcd_network_known_peers',
   'etcd_server_has_leader',
   'etcd_server_id',
   'etcd_server_quota_backend_bytes',
   'etcd_server_version',
+  'process_resident_memory_bytes',
   'process_start_time_seconds',
 ] as const
 
@@ -47,8 +53,8 @@ export type MetricName = (typeof METRICS)[number]
 /** A slower scrape, such as a member's first, is repeated to compare clocks more exactly. */
 const EXACT_SCRAPE_MS_MAX = 250
 
-/** Older metrics are read again if the status has failed. */
-const FRESH_MS_MAX = 1_000
+/** Older metrics are read again if a status has failed. */
+export const FRESH_MS_MAX = 1_000
 
 /** The result of one scrape. */
 export class Metrics {
@@ -95,6 +101,23 @@ export interface EndpointReading {
   readonly metrics: Metrics | undefined
   /** Why there are no metrics. */
   readonly metricsProblem: string | undefined
+  /** The outcome of a write through it, with the alarms if that write was the survey's own. */
+  readonly write?: PromiseSettledResult<Alarms | undefined> | undefined
+}
+
+/** Reads the metrics of one of the client's endpoints. @throws {ConclaveError} */
+export async function scrape(
+  { clock, maintenance }: Client,
+  endpoint: string,
+  request: RequestOptions,
+): Promise<Metrics> {
+  const read = async () => {
+    const [sentAtMs, startMs] = [clock.wall(), clock.now()]
+    const samples = await maintenance.probe(endpoint, request).readMetrics(METRICS)
+    return new Metrics(samples, sentAtMs, clock.now() - startMs)
+  }
+  const first = await read()
+  return first.tookMs > EXACT_SCRAPE_MS_MAX ? read().catch(() => first) : first
 }
 
 /** Asks one of the client's endpoints. Never rejects. */
@@ -104,17 +127,10 @@ export async function readEndpoint(
   request: RequestOptions,
 ): Promise<EndpointReading> {
   const { clock, maintenance } = client
-  const scrape = async () => {
-    const [sentAtMs, startMs] = [clock.wall(), clock.now()]
-    const samples = await maintenance.probe(endpoint, request).readMetrics(METRICS)
-    return new Metrics(samples, sentAtMs, clock.now() - startMs)
-  }
   const askedAtMs = clock.now()
   const [status, metrics] = await Promise.allSettled([
     maintenance.status(endpoint, request),
-    scrape().then((first) =>
-      first.tookMs > EXACT_SCRAPE_MS_MAX ? scrape().catch(() => first) : first,
-    ),
+    scrape(client, endpoint, request),
   ])
   // While a login waits for a quorum, the member may notice that it has lost its leader.
   const isOld = status.status === 'rejected' && clock.now() - askedAtMs > FRESH_MS_MAX
@@ -124,7 +140,7 @@ export async function readEndpoint(
     client,
     status: status.status === 'fulfilled' ? status.value : undefined,
     error: status.status === 'rejected' ? status.reason : undefined,
-    metrics: first && isOld ? await scrape().catch(() => first) : first,
+    metrics: first && isOld ? await scrape(client, endpoint, request).catch(() => first) : first,
     metricsProblem: metrics.status === 'rejected' ? messageOf(metrics.reason) : undefined,
   }
 }

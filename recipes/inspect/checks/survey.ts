@@ -1,19 +1,23 @@
 /**
  * Collects what the checks of a cluster need, in rounds of concurrent requests: first to the given
- * endpoints, then to the other members and the cluster as a whole, and last about users. Metrics need neither a login nor a
- * quorum, so they stand in for every response that is missing.
+ * endpoints, then to the other members, with a write through each, and last about users. Metrics
+ * need neither a login nor a quorum, so they stand in for every response that is missing.
  */
 
 import type { Client, MemberStatus, RequestOptions } from '../../../client/index.js'
 import type { EndpointProbe } from '../../../client/internal.js'
+import { hasCode } from '../../core/errors.js'
 import { isAmong, isLoopback, usesTls } from './addresses.js'
 import { isRefusal, readAuthEnabled } from './auth-state.js'
 import {
   type EndpointReading,
+  FRESH_MS_MAX,
   type Metrics,
   parseMemberId,
   readEndpoint,
+  scrape,
 } from './endpoint-reading.js'
+import { hasCommitted } from './health.js'
 import { surveyUsers, type UsersSurvey } from './users-reading.js'
 
 /** Upper bound on the members that are asked besides the given endpoints. */
@@ -26,10 +30,18 @@ export interface SurveyOptions {
   readonly findClient: (endpoint: string) => Client | undefined
   /** Options for each request. */
   readonly request: RequestOptions
+  /** Leaves out routes, authentication and users, which the health of members does not need. */
+  readonly isBrief?: boolean
+  /** Stands in if members respond, but none gives its list. */
+  readonly lastMembers?: readonly ListedMember[] | undefined
+  /** Whether a member is known to have just committed a write, so that none is sent through it. */
+  readonly hasWritten?: (reading: EndpointReading) => boolean
 }
 
 type Result<Name extends keyof EndpointProbe> = Awaited<ReturnType<EndpointProbe[Name]>>
-type ListedMember = Result<'listMembers'>[number]
+
+/** A member in the list of the cluster. */
+export type ListedMember = Result<'listMembers'>[number]
 
 /** What is known about one member. */
 export interface SurveyedMember {
@@ -55,15 +67,13 @@ export interface Survey {
   readonly members: readonly SurveyedMember[]
   /** False if `members` has only those that have responded. */
   readonly knowsAllMembers: boolean
-  /** The response to a request through the log. Undefined if no member could take it. */
-  readonly alarms: PromiseSettledResult<Result<'listAlarms'>> | undefined
   readonly isAuthEnabled: boolean | undefined
   readonly users?: UsersSurvey | undefined
 }
 
 /** Asks the cluster. Never rejects. With endpoints of several clusters, takes the most frequent one. */
 export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
-  const { request } = options
+  const { request, isBrief, lastMembers } = options
   const probe = ({ client, endpoint }: EndpointReading) =>
     client.maintenance.probe(endpoint, request)
   const given = await readEndpoints(options.endpoints, options)
@@ -71,33 +81,35 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
   const voters = given.filter(
     ({ status }) => status && status.header.clusterId === clusterId && !status.isLearner,
   )
-  const led = voters.filter(({ status }) => status!.leader !== 0n)
-  const asked = led[0] ?? voters[0]
+  const asked =
+    voters.find(({ status }) => status!.leader !== 0n) ?? voters[0] ?? given.find(isStatusDenied)
   const listed =
     asked &&
     (await probe(asked)
       .listMembers()
       .catch(() => undefined))
   // A grpc-proxy lists itself instead of the members.
-  const list = listed?.some(({ ID }) => ID === asked?.status?.header.memberId) ? listed : undefined
+  const list = [listed, lastMembers].find((all) =>
+    all?.some(({ ID }) => (asked ? [asked] : given).flatMap(listIds).includes(ID)),
+  )
   const ids = list?.map(({ ID }) => ID) ?? listKnownIds(asked ? [asked, ...given] : given)
   const isOwn = ({ status, metrics }: EndpointReading) =>
     status
       ? status.header.clusterId === clusterId
       : !ids || metrics?.memberId === undefined || ids.includes(metrics.memberId)
   const own = given.filter(isOwn)
-  const [endpoints, discovered, [alarms], isAuthEnabled] = await Promise.all([
+  const [endpoints, discovered] = await Promise.all([
     Promise.all(
-      own.map(async (one) => ({
-        ...one,
-        route: one.status?.leader ? await probe(one).findRoute() : undefined,
-      })),
+      own.map(async (one) => {
+        const route = !isBrief && one.status?.leader ? probe(one).findRoute() : undefined
+        return { ...(await addWrite(one, options)), route: await route }
+      }),
     ),
-    readEndpoints(listOtherUrls(list ?? [], own), options),
-    Promise.allSettled(led[0] ? [probe(led[0]).listAlarms()] : []),
-    led[0] && readAuthEnabled(led[0].client, request).catch(() => undefined),
+    readEndpoints(listOtherUrls(list ?? [], own), options).then((all) =>
+      Promise.all(all.filter(isOwn).map((one) => addWrite(one, options))),
+    ),
   ])
-  const readings = [...own, ...discovered.filter(isOwn)]
+  const readings = await refreshMetrics([...endpoints, ...discovered], request)
   const members = [...new Set([...(ids ?? []), ...own.flatMap(listIds)])].map((id) =>
     describeMember(
       id,
@@ -105,15 +117,53 @@ export async function surveyCluster(options: SurveyOptions): Promise<Survey> {
       readings,
     ),
   )
-  return {
+  const survey = {
     endpoints,
     foreignEndpoints: given.filter((one) => !isOwn(one)),
     members: members.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     knowsAllMembers: ids !== undefined,
-    alarms,
-    users: isAuthEnabled === false ? undefined : await surveyUsers(members, request),
-    isAuthEnabled: isAuthEnabled ?? (own.some(({ error }) => isRefusal(error)) || undefined),
+    isAuthEnabled: own.some(({ error }) => isRefusal(error)) || undefined,
   }
+  if (isBrief) return survey
+  const working = members.filter(({ reading }) => hasCommitted(reading))
+  const isAuthEnabled =
+    working[0] &&
+    (await readAuthEnabled(working[0].reading!.client, request).catch(() => undefined))
+  return {
+    ...survey,
+    users: isAuthEnabled === false ? undefined : await surveyUsers(working, request),
+    isAuthEnabled: isAuthEnabled ?? survey.isAuthEnabled,
+  }
+}
+
+/** A user of etcd may be allowed to read keys, but not the status. */
+function isStatusDenied({ error }: EndpointReading): boolean {
+  return hasCode(error, 'permission-denied')
+}
+
+/** Sends a write through an endpoint, unless its status shows that it cannot take one. */
+async function addWrite(
+  reading: EndpointReading,
+  { request, hasWritten }: SurveyOptions,
+): Promise<EndpointReading> {
+  const { client, endpoint, status } = reading
+  if (status ? !status.leader || status.isLearner : !isStatusDenied(reading)) return reading
+  const [write] = await Promise.allSettled([
+    hasWritten?.(reading) ? undefined : client.maintenance.probe(endpoint, request).commitWrite(),
+  ])
+  return { ...reading, write }
+}
+
+/** While the survey has waited for a silent member, its peers may have noticed that it is gone. */
+function refreshMetrics(all: readonly EndpointReading[], request: RequestOptions) {
+  if (all.every((one) => listIds(one).length > 0)) return all
+  return Promise.all(
+    all.map(async (one) => {
+      const { client, endpoint, metrics } = one
+      if (!metrics || client.clock.wall() - metrics.sentAtMs <= FRESH_MS_MAX) return one
+      return { ...one, metrics: await scrape(client, endpoint, request).catch(() => metrics) }
+    }),
+  )
 }
 
 function readEndpoints(endpoints: readonly string[], { findClient, request }: SurveyOptions) {

@@ -21,8 +21,8 @@ export interface SpaceAlarmOptions {
 /** The NOSPACE alarm of one member. */
 export class SpaceAlarm {
   readonly #options: SpaceAlarmOptions
-  /** The proposal of the alarm, while it is in progress. */
-  #raising: Promise<void> | undefined
+  /** Whether a proposal for the alarm is in progress. */
+  #isRaising = false
   #wasRaisedHere = false
 
   constructor(options: SpaceAlarmOptions) {
@@ -38,7 +38,7 @@ export class SpaceAlarm {
 
   /** Records that the alarm was disarmed. */
   onDisarmed(): void {
-    if (!this.#raising) this.#wasRaisedHere = false
+    if (!this.#isRaising) this.#wasRaisedHere = false
   }
 
   /**
@@ -52,15 +52,11 @@ export class SpaceAlarm {
     throw etcdErrors.noSpace.error()
   }
 
-  /** Resolves when this member's proposal of the alarm has ended; undefined if there is none. */
-  get raising(): Promise<void> | undefined {
-    return this.#raising
-  }
-
   /** Raises the alarm, unless it is active or being raised. */
   raise(): void {
     const { log, selfId, machine, hasRetention, propose } = this.#options
-    if (this.#raising || machine().alarms.isActive(AlarmType.NOSPACE)) return
+    if (this.#isRaising || machine().alarms.isActive(AlarmType.NOSPACE)) return
+    this.#isRaising = true
     this.#wasRaisedHere = true
     const { isMemoryFull, quota, heapQuota, store, lessor } = machine()
     const deletion = hasRetention()
@@ -79,9 +75,9 @@ export class SpaceAlarm {
         remedy: `${deletion}, or raise --quota-backend-bytes`,
       })
     const onSettled = (): void => {
-      this.#raising = undefined
+      this.#isRaising = false
     }
-    this.#raising = propose({
+    void propose({
       alarm: { action: AlarmAction.ACTIVATE, memberID: selfId, alarm: AlarmType.NOSPACE },
     }).then(onSettled, onSettled)
   }

@@ -43,16 +43,33 @@ function nameMember(members: Cluster['members'], id: string): string {
   return members.find((member) => member.id === id)?.name || formatId(id)
 }
 
-function Summary({ members, leader, term, revision, tolerated, alarms, silentEndpoints }: Cluster) {
+function describeTolerance({ members, tolerated }: Cluster): string {
+  if (tolerated === undefined) return 'unknown'
+  if (tolerated < 0) return 'no quorum'
+  const isUnsure = members.some(({ state, isLearner }) => state === 'not asked' && !isLearner)
+  return `${isUnsure && tolerated > 0 ? 'up to ' : ''}${countOf(tolerated, 'failure')}`
+}
+
+function Summary(cluster: Cluster) {
+  const { members, leader, term, revision, tolerated = 0, alarms } = cluster
+  const { silentEndpoints, foreignEndpoints } = cluster
   const down = members.filter(({ state }) => state === 'unreachable').map(({ name }) => name)
-  const isUnsure = members.some(({ state }) => state === 'not asked')
-  const failures = `${isUnsure && tolerated > 0 ? 'up to ' : ''}${countOf(tolerated, 'failure')}`
   return (
     <>
+      {(tolerated < 0 || alarms.list.length > 0) && (
+        <Callout tone="bad">
+          The cluster accepts no writes:{' '}
+          {tolerated < 0 ? 'no majority of its members stores them.' : 'an alarm is active.'}
+        </Callout>
+      )}
       {down.length > 0 && (
         <Callout tone="bad">
           The dashboard cannot reach <Name text={down.join(', ')} />.
-          {tolerated < 0 && ' Without a majority of its members, the cluster accepts no writes.'}
+        </Callout>
+      )}
+      {foreignEndpoints.length > 0 && (
+        <Callout tone="warn">
+          Another cluster responds at <Name text={foreignEndpoints.join(', ')} />.
         </Callout>
       )}
       {silentEndpoints.length > 0 && (
@@ -69,7 +86,7 @@ function Summary({ members, leader, term, revision, tolerated, alarms, silentEnd
           ) : (
             'unknown'
           ),
-          Tolerates: tolerated < 0 ? 'no quorum' : failures,
+          Tolerates: describeTolerance(cluster),
           Alarms: alarms.problem ? 'unknown' : alarms.list.length || 'none',
           Revision: revision ? formatNumber(revision) : undefined,
           'Raft term': term,

@@ -13,12 +13,12 @@ type Member = Data<'cluster'>['members'][number]
 /** The card. */
 export function Members({ members, leader }: Data<'cluster'>) {
   const canMove = members.some(({ id, state }) => id === leader && state === 'up')
-  const notes = members.flatMap(({ id, name, state, problems }) => {
+  const notes = members.flatMap(({ name, state, problems }) => {
     const isOutside = state === 'not asked' && problems.length === 0
     const all = isOutside
       ? ["not among the dashboard's endpoints. Add it to see its status."]
       : problems
-    return all.map((text) => `${name || formatId(id)}: ${text}`)
+    return all.map((text) => `${name}: ${text}`)
   })
   return (
     <Card title="Members">
@@ -29,7 +29,7 @@ export function Members({ members, leader }: Data<'cluster'>) {
           Member: ({ id, name, address }) => (
             <>
               <strong title={`Member id ${formatId(id)}`}>
-                <Name text={name || formatId(id)} />
+                <Name text={name} />
               </strong>
               <div class="muted">
                 <Name text={address ?? ''} />
@@ -81,8 +81,7 @@ export function Members({ members, leader }: Data<'cluster'>) {
 }
 
 function Role({ state, isLearner, isLeader }: Member & { isLeader: boolean }) {
-  if (state === 'unreachable' || state === 'not started') return <Badge tone="bad">{state}</Badge>
-  if (state === 'no status') return <Badge tone="warn">up, no status</Badge>
+  if (state !== 'up' && state !== 'not asked') return <Badge tone="bad">{state}</Badge>
   return (
     <>
       {isLeader ? (
