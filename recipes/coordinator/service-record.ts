@@ -1,9 +1,12 @@
 /**
  * The stored facts about a service, under `<prefix>/once/<service>/@service/`.
  *
- *     address/<name>    an instance has registered under this name
+ *     address/<name>    an instance has registered under this name, and not withdrawn it
  *     closed            `true` if the last instance has closed in order, and otherwise `false`
  *     instance/<id>     a running instance, on its lease
+ *
+ * The last instance that closes in order deletes `closed` if there is no address, which leaves no
+ * record. One of 0.7 keeps it.
  *
  * The role of a service covers that folder in every version, and no name of `once` contains `@`.
  */
@@ -18,7 +21,7 @@ export interface InstanceRecord {
   readonly recipes: readonly string[]
 }
 
-/** The keys of one service. A read with a limit leaves out only instances, which sort last. */
+/** The keys of one service. */
 export class ServiceKeys {
   readonly folder: string
   readonly addresses: string

@@ -1,19 +1,22 @@
 /** Stores that a service exists and that this instance runs, for people to see. */
 
-import { compare, op, type Timer } from '../../client/index.js'
+import { compare, type Op, op, type Timer } from '../../client/index.js'
 import { computeBackoffMs, runInCleanContext } from '../../client/internal.js'
+import { hasCode } from '../core/errors.js'
 import type { Owner } from '../core/owner.js'
 import type { Session } from '../core/session/session.js'
 import type { SessionSource } from '../core/session/source.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
+import type { Registration } from '../registry/registration.js'
+import type { CoordinatorKeys } from './keys.js'
 import { type InstanceRecord, ServiceKeys } from './service-record.js'
 
 /** The time before a failed write is repeated doubles from the first to the second. */
 const RETRY_MS = { minMs: 1_000, maxMs: 60_000 }
 /** Upper bound on the time that closing waits for the last write, in milliseconds. */
 const CLOSE_MS_MAX = 500
-/** Upper bound on the registered names of one instance that are stored. */
-const ADDRESSES_MAX = 64
+/** Upper bound on the operations or comparisons of one transaction. etcd allows 128. */
+const OPERATIONS_MAX = 100
 
 /**
  * Sends nothing until the coordinator registers, leads, schedules or consumes. It then writes once
@@ -23,9 +26,13 @@ export class ServiceRecorder {
   readonly #owner: Owner
   readonly #sessions: SessionSource
   readonly #keys: ServiceKeys
+  /** The prefix of the registry. */
+  readonly #registry: string
   readonly #version: string
   readonly #recipes = new Set<string>()
+  /** The names under which this instance is registered, and those that are yet to be stored or withdrawn. */
   readonly #addresses = new Set<string>()
+  readonly #changed = new Set<string>()
   readonly #closing = new AbortController()
   /** The session of the last write. */
   #session: Session | undefined
@@ -34,29 +41,38 @@ export class ServiceRecorder {
   #failures = 0
   #retry: Timer | undefined
 
-  /** @param scope `<prefix>/once/<service>`. @param sessions their `owner` is the instance. */
-  constructor(owner: Owner, sessions: SessionSource, scope: string, version: string) {
+  /** @param sessions their `owner` is the instance. */
+  constructor(owner: Owner, sessions: SessionSource, keys: CoordinatorKeys, version: string) {
     this.#owner = owner
     this.#sessions = sessions
-    this.#keys = new ServiceKeys(scope)
+    this.#keys = new ServiceKeys(`${keys.once}/${owner.service}`)
+    this.#registry = keys.services
     this.#version = version
-    owner.onWork = (recipe) => this.#add(this.#recipes, recipe)
+    owner.onWork = (recipe) => {
+      if (this.#recipes.has(recipe) || owner.hasReached('draining')) return
+      this.#recipes.add(recipe)
+      this.#queue()
+    }
     owner.add({ waitUntilReady: async () => this.#writing, release: () => this.#close() })
   }
 
-  /** Stores that this instance has registered under a name. */
-  addAddress(name: string): void {
-    if (this.#addresses.size < ADDRESSES_MAX) this.#add(this.#addresses, name)
+  /** Stores the name of a registration, and withdraws it if the program closes that and runs on. */
+  follow(registration: Registration): void {
+    const { name } = registration.instance
+    const change = (how: 'add' | 'delete') => () => {
+      if (this.#owner.hasReached('draining')) return
+      this.#addresses[how](name)
+      this.#changed.add(name)
+      this.#queue()
+    }
+    change('add')()
+    // While the registration was paused or lost, another instance may have withdrawn the name.
+    registration.on('present', change('add'))
+    registration.closeListeners.add(change('delete'))
   }
 
   get #key(): string {
     return this.#keys.instances + this.#sessions.owner
-  }
-
-  #add(facts: Set<string>, fact: string): void {
-    if (facts.has(fact) || this.#owner.hasReached('draining')) return
-    facts.add(fact)
-    this.#queue()
   }
 
   readonly #queue = (): void => {
@@ -74,14 +90,15 @@ export class ServiceRecorder {
       const session = await this.#sessions.get({ signal: this.#closing.signal }).finally(() => {
         this.#isQueued = false
       })
-      if (session !== this.#session) session.onLost(this.#queue)
+      if (session !== this.#session) {
+        session.onLost(this.#queue)
+        // The service may have been forgotten since the last session.
+        for (const name of this.#addresses) this.#changed.add(name)
+      }
       this.#session = session
       const record: InstanceRecord = { version: this.#version, recipes: [...this.#recipes].sort() }
       const own = op.put(this.#key, JSON.stringify(record), { lease: session.id })
-      await client
-        .txn()
-        .then(own, op.put(this.#keys.closed, 'false'), ...this.#putAddresses())
-        .commit({ signal: session.signal })
+      await this.#storeChanges([own, op.put(this.#keys.closed, 'false')], session.signal)
       this.#failures = 0
     } catch {
       if (this.#closing.signal.aborted) return
@@ -90,8 +107,49 @@ export class ServiceRecorder {
     }
   }
 
-  #putAddresses() {
-    return [...this.#addresses].map((name) => op.put(this.#keys.addresses + name, ''))
+  /** Applies the operations, and stores or withdraws the names that have changed. */
+  async #storeChanges(first: readonly Op[], signal: AbortSignal): Promise<void> {
+    const names = [...this.#changed]
+    this.#changed.clear()
+    const isKept = (name: string) => this.#addresses.has(name)
+    const puts = names.filter(isKept).map((name) => op.put(this.#keys.addresses + name, ''))
+    const [writes, withdrawn] = [[...first, ...puts], names.filter((name) => !isKept(name))]
+    try {
+      while (writes.length > 0)
+        await this.#owner.client
+          .txn()
+          .then(...writes.splice(0, OPERATIONS_MAX))
+          .commit({ signal })
+      while (withdrawn.length > 0)
+        await Promise.all(
+          withdrawn.splice(0, OPERATIONS_MAX).map((name) => this.#withdraw(name, signal)),
+        )
+    } catch (error) {
+      // Without the permission, the names of closed registrations would pile up here.
+      const repeated = hasCode(error, 'permission-denied') ? names.filter(isKept) : names
+      for (const name of repeated) this.#changed.add(name)
+      throw error
+    }
+  }
+
+  /**
+   * Deletes a name, unless another instance of this service is registered under it. One that
+   * registers after the read stores the name again. Other services keep records of their own.
+   */
+  async #withdraw(name: string, signal: AbortSignal): Promise<void> {
+    const { client } = this.#owner
+    const [prefix, key] = [`${this.#registry}/${name}/`, this.#keys.addresses + name]
+    const options = { keysOnly: true, limit: OPERATIONS_MAX, signal }
+    const { kvs, revision } = await client.kv.getAll({ prefix }, options)
+    const areOfOtherServices = kvs
+      .map(({ keyString }) => this.#keys.instances + keyString.slice(prefix.length))
+      .filter((instance) => instance !== this.#key)
+      .map((instance) => compare(instance).createRevision('=', 0))
+    await client
+      .txn()
+      .if(compare(key).modRevision('<', revision + 1), ...areOfOtherServices)
+      .then(op.delete(key))
+      .commit({ signal })
   }
 
   async #close(): Promise<void> {
@@ -106,22 +164,25 @@ export class ServiceRecorder {
   }
 
   /** One transaction, so that exactly one of the instances that close together is the last. */
-  #leave(signal: AbortSignal): Promise<unknown> {
-    const [key, { instances, closed }] = [this.#key, this.#keys]
+  async #leave(signal: AbortSignal): Promise<void> {
+    await this.#storeChanges([], signal)
+    const [key, { addresses, instances, closed }] = [this.#key, this.#keys]
+    const isAbsent = (keys: Parameters<typeof compare>[0]) => compare(keys).createRevision('=', 0)
+    const end = op.txn({
+      compare: [isAbsent({ prefix: addresses })],
+      success: [op.delete(closed)],
+      failure: [op.put(closed, 'true')],
+    })
     const others = [
       { from: instances, to: key },
       { from: `${key}\0`, to: `${instances.slice(0, -1)}0` },
     ]
-    const isLast = others.map((range) => compare(range).createRevision('=', 0))
-    // A successor with the same name may have taken the key.
-    const isOwn = compare(key).lease('=', this.#session!.id)
-    return this.#owner.client
+    await this.#owner.client
       .txn()
-      .then(
-        op.txn({ compare: isLast, success: [op.put(closed, 'true')] }),
-        op.txn({ compare: [isOwn], success: [op.delete(key)] }),
-        ...this.#putAddresses(),
-      )
+      // The key may have expired, or a successor with the same name may have taken it.
+      .if(compare(key).lease('=', this.#session!.id))
+      .then(op.txn({ compare: others.map(isAbsent), success: [end] }), op.delete(key))
+      .else(op.txn({ compare: [isAbsent({ prefix: instances })], success: [end] }))
       .commit({ signal })
   }
 }

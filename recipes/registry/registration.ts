@@ -54,8 +54,9 @@ export type HealthStatus = 'up' | 'starting' | 'down'
  */
 export class Registration implements AsyncDisposable {
   readonly client: Keyspace
+  /** @internal Called when {@link close} has finished. */
+  readonly closeListeners = new Set<() => void>()
   readonly #node: PersistentNode<Instance>
-  readonly #onClose: () => void
   #instance: Instance
   /** Set from `pause()` to `resume()`. The stored status is then `down`. */
   #pausing: Promise<void> | undefined
@@ -78,7 +79,7 @@ export class Registration implements AsyncDisposable {
     const { client } = sessions
     const instance = createInstance(newInstance, () => randomId(client.random).toString(16))
     this.client = client
-    this.#onClose = onClose
+    this.closeListeners.add(onClose)
     this.#instance = instance
     this.#node = new PersistentNode(client, `${prefix}/${instance.name}/${instance.id}`, instance, {
       sessions,
@@ -274,7 +275,7 @@ export class Registration implements AsyncDisposable {
       }
       await this.#node.close()
     } finally {
-      this.#onClose()
+      for (const listener of this.closeListeners) listener()
     }
   }
 
