@@ -177,7 +177,7 @@ export class MaintenanceClient {
     return new EndpointProbe(this.#connection, endpoint, options)
   }
 
-  /** Returns all active alarms. */
+  /** Returns all active alarms. The request adds an entry to the log, and needs a quorum. */
   async alarms(options: RequestOptions = {}): Promise<Alarm[]> {
     const request = { action: AlarmAction.GET, alarm: AlarmType.NONE }
     const { alarms } = await this.#calls.call(

@@ -1,7 +1,7 @@
 /** Queries for the overview: which jobs, queues, locks and members need attention. */
 
 import { checkRecipes, type RecipeCheck } from '../../recipes/inspect/checks/recipe-checks.js'
-import type { Report } from '../../recipes/inspect/checks/report.js'
+import type { Finding, Report } from '../../recipes/inspect/checks/report.js'
 import { readClusterReport } from './cluster-report.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'
@@ -9,15 +9,12 @@ import type { Params } from './params.js'
 /** The page repeats the first check of each kind, and makes the later ones less often. */
 const CHECKED = { first: 100, later: 1_000 }
 
-const checkPage = (check: RecipeCheck) => (context: Context, params: Params) => {
-  const limit = params.has('after') ? CHECKED.later : CHECKED.first
-  return checkRecipes(
-    context.inspector,
-    check,
-    { ...toPage(context, params), limit },
-    context.nowMs,
-  )
+function toCheckedPage(context: Context, params: Params) {
+  return { ...toPage(context, params), limit: params.has('after') ? CHECKED.later : CHECKED.first }
 }
+
+const checkPage = (check: RecipeCheck) => (context: Context, params: Params) =>
+  checkRecipes(context.inspector, check, toCheckedPage(context, params), context.nowMs)
 
 export const queries = {
   checkJobs: checkPage('jobs'),
@@ -26,6 +23,32 @@ export const queries = {
   checkLeaders: checkPage('leaders'),
   checkServices: checkPage('services'),
   checkLosses: checkPage('losses'),
+
+  /** Finds the services with an instance that is not up. */
+  async checkInstances(context: Context, params: Params) {
+    const { items, next, isPartial } = await context.inspector.services(
+      toCheckedPage(context, params),
+    )
+    const findings = items
+      .filter(({ up, instances }) => up < instances)
+      .map(
+        ({ name, path, up, instances }): Finding => ({
+          check: 'services',
+          subject: name === path ? `./${path}` : name,
+          severity: up === 0 ? 'error' : 'warning',
+          problem: `${up} of ${instances} up`,
+          detail: 'Instances are starting, draining or down.',
+          remedy: 'Read the logs of the instances that stay down.',
+        }),
+      )
+    // The services that have ended come last, and have no instances.
+    return {
+      findings,
+      checked: items.length,
+      next: items.at(-1)?.ended ? undefined : next,
+      isPartial,
+    }
+  },
 
   /** Leaves out notes. Members have no history, so there is no finding while the visitor looks back. */
   async checkCluster({ client, read }: Context): Promise<Omit<Report, 'passed'>> {

@@ -5,8 +5,10 @@
 
 import type { Client, RequestOptions } from '../../client/index.js'
 import { Cluster } from '../../client/internal.js'
-import type { EndpointReading } from '../../recipes/inspect/checks/endpoint-reading.js'
-import { hasCommitted } from '../../recipes/inspect/checks/health.js'
+import {
+  type EndpointReading,
+  hasCommitted,
+} from '../../recipes/inspect/checks/endpoint-reading.js'
 import {
   type ListedMember,
   type Survey,

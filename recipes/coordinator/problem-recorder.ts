@@ -9,7 +9,7 @@ import {
 } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 import type { Owner } from '../core/owner.js'
-import type { Problems } from '../core/problems.js'
+import type { Problem, Problems } from '../core/problems.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import { encodeProblems, toProblemFolder } from './problem-record.js'
 
@@ -57,7 +57,7 @@ export class ProblemRecorder {
     for (let looks = 0; this.#isFollowing; looks++) {
       await sleepInBackground(this.#client.clock, computeBackoffMs(INTERVAL_MS, looks))
       if (this.#isClosed || this.#client.closed) return
-      this.#writing = this.#write(encodeProblems(this.#problems.list()))
+      this.#writing = this.#write(encodeProblems(rank(this.#problems.list())))
       await this.#writing
       const isGone = this.#stored === '' || this.#ageMs > LEASE_TERMS.keepMs + LEASE_TERMS.openMs
       this.#isFollowing = !isGone || !this.#problems.isEmpty
@@ -82,4 +82,13 @@ export class ProblemRecorder {
       if (hasCode(error, 'lease-not-found')) this.#leases.reset()
     }
   }
+}
+
+/** A record has room for only some problems, so the kinds take turns, each with its most frequent first. */
+function rank(problems: readonly Problem[]): Problem[] {
+  const frequent = problems.toSorted((a, b) => b.count - a.count)
+  return [...Map.groupBy(frequent, ({ kind }) => kind).values()]
+    .flatMap((ofKind) => ofKind.map((problem, turn) => ({ problem, turn })))
+    .sort((a, b) => a.turn - b.turn)
+    .map(({ problem }) => problem)
 }

@@ -4,7 +4,7 @@ import { ConclaveError } from '../../client/index.js'
 import { invalidArgument } from '../../client/internal.js'
 import { type CoordinatorKeys, ONCE_SUFFIX, RW_SUFFIX } from '../coordinator/keys.js'
 import { decodeName, listSegments } from '../core/name.js'
-import type { Reader } from './reader.js'
+import { type Reader, toBatches } from './reader.js'
 import { type Recognize, recognizeChild, searchPaths } from './search.js'
 import { SEMAPHORE_SUFFIX, toSemaphoreName, toSemaphorePath } from './semaphores.js'
 
@@ -51,10 +51,12 @@ export interface CatalogSpec {
   readonly exists: (path: string) => Promise<boolean>
 }
 
-/** Upper bound on the paths that are compared with a short name. */
+/** Upper bound on the paths that one page compares with a filter, or outside `folder` with a short name. */
 const CANDIDATES_MAX = 10_000
 /** Upper bound on the rows with values that are compared with a filter for one page. */
 const FILTERED_ROWS_MAX = 1_000
+/** Upper bound on the paths whose existence is tested at the same time. */
+const TESTS_AT_ONCE = 500
 
 /** What may follow a name in the last segment of a path. */
 const SUFFIXES = ['', ONCE_SUFFIX, RW_SUFFIX]
@@ -90,11 +92,8 @@ export class Catalog {
 
   /** Yields all paths after the given one. */
   async *paths(after?: string): AsyncGenerator<string> {
-    const root = this.#root
     const isPast = after !== undefined && !this.isCoordinated(after)
-    const recognize = this.#spec.recognizeScoped ?? recognizeChild(root)
-    if (!isPast)
-      yield* this.#spec.searchOwn?.(after) ?? searchPaths(this.#reader, root, recognize, after)
+    if (!isPast) yield* this.#searchOwn(after)
     yield* this.#spec.searchOthers(isPast ? after : undefined)
   }
 
@@ -110,8 +109,8 @@ export class Catalog {
   }
 
   /** Returns the paths that a short name is compared with. */
-  listCandidates(): Promise<string[]> {
-    return take(this.paths(), CANDIDATES_MAX)
+  async listCandidates(): Promise<string[]> {
+    return [...(await take(this.#searchOwn(undefined))), ...(await this.#listOthers())]
   }
 
   /**
@@ -133,6 +132,17 @@ export class Catalog {
     return this.#encode(name.slice(at)).map((end) => this.#toPath(name.slice(0, at) + end))
   }
 
+  #searchOwn(after: string | undefined): AsyncIterable<string> {
+    const recognize = this.#spec.recognizeScoped ?? recognizeChild(this.#root)
+    return this.#spec.searchOwn?.(after) ?? searchPaths(this.#reader, this.#root, recognize, after)
+  }
+
+  async #listOthers(): Promise<string[]> {
+    const paths = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)
+    if (paths.length === CANDIDATES_MAX) this.#reader.isPartial = true
+    return paths
+  }
+
   #toPath(escaped: string): string {
     return toSemaphorePath(this.#reader.coordinatorKeys, escaped) ?? this.#root + escaped
   }
@@ -149,13 +159,12 @@ export class Catalog {
     if (whole.length > 0) return whole
     const {
       recognizeScoped,
-      listScopes = () =>
-        take(searchPaths(this.#reader, root, recognizeChild(root)), CANDIDATES_MAX),
+      listScopes = () => take(searchPaths(this.#reader, root, recognizeChild(root))),
     } = this.#spec
     const scopes = recognizeScoped ? await listScopes() : []
     const inScopes = (end: string) =>
       scopes.flatMap((one) => SUFFIXES.map((suffix) => `${one}/${end}${suffix}`))
-    const others = await take(this.#spec.searchOthers(undefined), CANDIDATES_MAX)
+    const others = await this.#listOthers()
     const ending = others.filter((path) => {
       const shown = this.toName(path)
       const bare = shown === path ? [] : [`/${shown.slice(0, -SEMAPHORE_SUFFIX.length)}`]
@@ -182,7 +191,9 @@ export class Catalog {
 
   async #keepExisting(paths: readonly string[]): Promise<string[]> {
     const valid = [...new Set(paths)].filter((path) => path !== '' && !path.endsWith('/'))
-    const results = await Promise.all(valid.map(this.#spec.exists))
+    const results: boolean[] = []
+    for (const batch of toBatches(valid, TESTS_AT_ONCE))
+      results.push(...(await Promise.all(batch.map(this.#spec.exists))))
     return valid.filter((_, i) => results[i])
   }
 }
@@ -241,8 +252,8 @@ export function toFiltered<T>(
   return { items, next }
 }
 
-/** Returns the first items. */
-export async function take<T>(all: AsyncIterable<T>, count: number): Promise<T[]> {
+/** Returns the first items. @param count default: all. */
+export async function take<T>(all: AsyncIterable<T>, count?: number): Promise<T[]> {
   const taken: T[] = []
   for await (const one of all) if (taken.push(one) === count) break
   return taken

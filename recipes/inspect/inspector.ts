@@ -162,7 +162,10 @@ export class Inspector {
     return readElection(this.#read(name, options), name)
   }
 
-  /** Lists the services. That of a Coordinator stays after its last instance, until {@link forgetService}. */
+  /**
+   * Lists the services, those without instances last. That of a Coordinator stays until
+   * {@link forgetService} if its last instance has died, or if it has an address.
+   */
   services(options: InspectListOptions = {}): Promise<InspectorPage<ServiceSummary>> {
     return this.#list(options, (reader, slice) => new ServiceReader(reader).list(slice))
   }

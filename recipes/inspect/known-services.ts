@@ -7,14 +7,12 @@ import {
   ServiceKeys,
 } from '../coordinator/service-record.js'
 import { passesFilter, take } from './catalog.js'
-import type { Reader } from './reader.js'
-import { recognizeChild, searchPaths } from './search.js'
+import { type Reader, toBatches } from './reader.js'
+import { searchServices } from './service-search.js'
 
-/** Upper bound on the keys that are read of one service. */
-export const INSTANCES = { limit: 10_000 } as const
-/** Upper bound on the services whose workers are listed together. */
-const SERVICES_MAX = 1_000
-/** Upper bound on the addresses that one call forgets. etcd allows 128 operations. */
+/** Upper bound on the keys of one service that one read returns. */
+export const PAGE_KEYS = 10_000
+/** Upper bound on the addresses that one transaction forgets. etcd allows 128 operations. */
 const FORGOTTEN_MAX = 100
 
 /** A running instance that is not in the registry. */
@@ -33,11 +31,14 @@ export interface KnownService {
   readonly ended: 'closed' | 'died' | undefined
 }
 
-/** Yields, in the order of their keys, the names that may be known services. */
-export async function* searchKnownNames(reader: Reader, after?: string): AsyncGenerator<string> {
-  const root = `${reader.coordinatorKeys.once}/`
-  for await (const path of searchPaths(reader, root, recognizeChild(root), after && root + after))
-    yield path.slice(root.length)
+/** Yields the names of the known services, in the order of their keys. */
+export function searchKnownNames(reader: Reader, after?: string): AsyncGenerator<string> {
+  return searchServices(reader, (scope) => new ServiceKeys(scope).folder, after)
+}
+
+/** Like {@link searchKnownNames}, for those with a running instance. */
+export function searchRunningNames(reader: Reader, after?: string): AsyncGenerator<string> {
+  return searchServices(reader, (scope) => new ServiceKeys(scope).instances, after)
 }
 
 /** Returns the known services among these names. Leaves out those that the user may not read. */
@@ -45,13 +46,11 @@ export async function readKnownServices(
   reader: Reader,
   names: readonly string[],
 ): Promise<KnownService[]> {
-  const found = await reader.readMany(
-    names.map((name) => [{ prefix: toKeys(reader, name).folder }, INSTANCES]),
-  )
+  const folders = names.map((name) => toKeys(reader, name).folder)
+  const found = await reader.readFolders(folders, PAGE_KEYS)
   const stored = names.flatMap((name, i) => {
-    const [keys, { kvs, count }] = [toKeys(reader, name), found[i]!]
-    if (count > kvs.length) reader.isPartial = true
-    if (count === 0) return []
+    const [keys, kvs] = [toKeys(reader, name), found[i]!]
+    if (kvs.length === 0) return []
     const list = (folder: string) =>
       kvs
         .filter((kv) => kv.keyString.startsWith(folder))
@@ -81,7 +80,7 @@ export async function readKnownServices(
 }
 
 /**
- * Lists the workers of one service, or of the first 1,000.
+ * Lists the workers of one service, or of all.
  *
  * @param filter text that the service or the id must contain, in any case.
  */
@@ -90,9 +89,7 @@ export async function listWorkers(
   service: string | undefined,
   filter: string | undefined,
 ): Promise<Worker[]> {
-  const names =
-    service === undefined ? await take(searchKnownNames(reader), SERVICES_MAX) : [service]
-  if (names.length === SERVICES_MAX) reader.isPartial = true
+  const names = service === undefined ? await take(searchRunningNames(reader)) : [service]
   return (await readKnownServices(reader, names))
     .flatMap(({ workers }) => workers)
     .filter((one) => passesFilter({ filter }, one.service, one.id))
@@ -115,10 +112,15 @@ export async function forgetService(reader: Reader, name: string): Promise<void>
     )
   const deletions = known.ended
     ? [op.delete({ prefix: keys.folder })]
-    : known.unserved.slice(0, FORGOTTEN_MAX).map((one) => op.delete(keys.addresses + one))
+    : known.unserved.map((one) => op.delete(keys.addresses + one))
   const isUnchanged = compare({ prefix: keys.folder }).modRevision('<', revision + 1)
-  const txn = client.txn().if(isUnchanged)
-  if (deletions.length === 0 || !(await txn.then(...deletions).commit(request)).succeeded)
+  let isForgotten = false
+  for (const batch of toBatches(deletions, FORGOTTEN_MAX)) {
+    const txn = client.txn().if(isUnchanged)
+    isForgotten = (await txn.then(...batch).commit(request)).succeeded
+    if (!isForgotten) break
+  }
+  if (!isForgotten)
     throw new ConclaveError(
       'failed-precondition',
       `The service '${name}' has running instances. Stop them first. One that has died counts until its lease expires.`,
@@ -134,8 +136,8 @@ async function readRegistered(reader: Reader, all: readonly string[]) {
   const names = [...new Set(all)]
   const folders = names.map((name) => `${reader.coordinatorKeys.services}/${name}/`)
   const refusals = reader.refusals
-  const found = await reader.listManyKeys(folders.map((prefix) => [{ prefix }, INSTANCES]))
+  const found = await reader.listFolders(folders, PAGE_KEYS)
   if (reader.refusals > refusals) return undefined
-  const toIds = (i: number) => found[i]!.kvs.map((kv) => kv.keyString.slice(folders[i]!.length))
+  const toIds = (i: number) => found[i]!.map((kv) => kv.keyString.slice(folders[i]!.length))
   return new Map(names.map((name, i) => [name, toIds(i)]))
 }

@@ -4,12 +4,11 @@ import { parseProblems, toProblemFolder } from '../coordinator/problem-record.js
 import type { Problem } from '../core/problems.js'
 import { take } from './catalog.js'
 import type { Reader } from './reader.js'
-import { recognizeChild, searchPaths } from './search.js'
+import { searchServices } from './service-search.js'
 import type { FailingWork } from './summaries.js'
 
-/** Upper bounds on the services that are read, and on the instances of each. */
-const SERVICES_MAX = 1_000
-const INSTANCES_MAX = 100
+/** Upper bound on the records of one service that one read returns. */
+const PAGE_KEYS = 100
 
 /** A problem of several instances. `service` is that of the last failure. */
 export interface SharedProblem extends FailingWork, Pick<Problem, 'kind' | 'name'> {
@@ -19,16 +18,12 @@ export interface SharedProblem extends FailingWork, Pick<Problem, 'kind' | 'name
 /** Returns the current problems, the one with the latest failure first. */
 export async function readProblems(reader: Reader): Promise<SharedProblem[]> {
   const root = `${reader.coordinatorKeys.once}/`
-  const scopes = await take(searchPaths(reader, root, recognizeChild(root)), SERVICES_MAX)
-  if (scopes.length === SERVICES_MAX) reader.isPartial = true
-  const folders = scopes.map(toProblemFolder)
-  const found = await reader.readMany(
-    folders.map((prefix) => [{ prefix }, { limit: INSTANCES_MAX }]),
-  )
-  const reports = found.flatMap(({ kvs }, i) =>
+  const services = await take(searchServices(reader, toProblemFolder))
+  const folders = services.map((service) => toProblemFolder(root + service))
+  const reports = (await reader.readFolders(folders, PAGE_KEYS)).flatMap((kvs, i) =>
     kvs.flatMap((kv) => {
       const instance = kv.keyString.slice(folders[i]!.length)
-      const service = scopes[i]!.slice(root.length)
+      const service = services[i]!
       return parseProblems(kv.text()).map((one) => ({ ...one, service, instance, instances: 1 }))
     }),
   )

@@ -13,7 +13,7 @@ import {
 import { pickRequestOptions } from '../../client/internal.js'
 import { CoordinatorKeys } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
-import { listReadableSpans, type Span, toKeyRange } from './key-spans.js'
+import { listReadableSpans, type Span, toKeyRange, toPosition, toSpan } from './key-spans.js'
 
 /** A key, or a range, and how to read it. {@link Reader.listKeys} leaves out the values. */
 export type Read = readonly [keys: string | Range, options?: RangeOptions & { keysOnly?: never }]
@@ -96,6 +96,16 @@ export class Reader {
     return this.#readMany(reads.map(([keys, options]) => [keys, { ...options, keysOnly: true }]))
   }
 
+  /** Returns all keys with each prefix. @param pageKeys upper bound on the keys of one read. */
+  readFolders(prefixes: readonly string[], pageKeys: number): Promise<KeyValue[][]> {
+    return this.#readFolders(prefixes, { limit: pageKeys })
+  }
+
+  /** Like {@link readFolders}, without values and leases. */
+  listFolders(prefixes: readonly string[], pageKeys: number): Promise<ListedKey[][]> {
+    return this.#readFolders(prefixes, { limit: pageKeys, keysOnly: true })
+  }
+
   /** Returns the lease of each key that has just been listed; 0n for none. */
   async readLeases(keys: readonly ListedKey[]): Promise<bigint[]> {
     const { client, request } = this
@@ -156,6 +166,21 @@ export class Reader {
     if (this.#atMs !== undefined) return this.#atMs
     const past = this.pastRevision
     return past === undefined ? this.client.clock.wall() : (await this.readTimes([past])).get(past)
+  }
+
+  async #readFolders(prefixes: readonly string[], options: RangeOptions): Promise<KeyValue[][]> {
+    const found = await this.#readMany(prefixes.map((prefix) => [{ prefix }, options]))
+    const folders: KeyValue[][] = []
+    for (let [i, page] of found.entries()) {
+      const pages = [page.kvs]
+      while (page.count > page.kvs.length) {
+        const rest: Span = [`${toPosition(page.kvs.at(-1)!.key)}\0`, toSpan(prefixes[i]!)[1]]
+        page = (await this.#readMany([[toKeyRange(rest), options]]))[0]!
+        pages.push(page.kvs)
+      }
+      folders.push(pages.flat())
+    }
+    return folders
   }
 
   async #scan(span: Span, limit: number, keysOnly: boolean): Promise<readonly KeyValue[]> {

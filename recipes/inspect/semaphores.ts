@@ -8,8 +8,6 @@ import type { Reader } from './reader.js'
 /** Ends the name under which a semaphore is shown. */
 export const SEMAPHORE_SUFFIX = '@semaphore'
 const PAGE_KEYS = 2_000
-/** Upper bound on the pages of one search. An idle semaphore keeps one key for about an hour. */
-const PAGES_MAX = 10
 
 /** Returns the name under which a path is shown. Undefined unless it is such a semaphore's. */
 export function toSemaphoreName({ semaphores }: CoordinatorKeys, path: string): string | undefined {
@@ -33,7 +31,7 @@ export async function* searchSemaphores(reader: Reader, root: string, after?: st
   let [from, to] = toSpan(root)
   if (after !== undefined) from = toSpan(`${after}/`)[1]
   let last: string | undefined
-  for (let page = 0; page < PAGES_MAX; page++) {
+  for (;;) {
     const kvs = await reader.scan([from, to], PAGE_KEYS)
     for (const kv of kvs) {
       const path = findContenderPath(kv)?.replace(/\/permits$/, '')
@@ -44,5 +42,4 @@ export async function* searchSemaphores(reader: Reader, root: string, after?: st
     if (kvs.length < PAGE_KEYS) return
     from = `${toPosition(kvs.at(-1)!.key)}\0`
   }
-  reader.isPartial = true
 }

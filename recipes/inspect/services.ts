@@ -4,10 +4,24 @@ import type { KeyValue } from '../../client/index.js'
 import { hasCode } from '../core/errors.js'
 import type { Instance } from '../registry/instance.js'
 import { readInstance } from '../registry/instance-format.js'
-import { Catalog, countRowsToRead, type Listed, type Slice, toFiltered } from './catalog.js'
+import {
+  Catalog,
+  countRowsToRead,
+  type Listed,
+  passesFilter,
+  type Slice,
+  take,
+  toFiltered,
+  toListed,
+} from './catalog.js'
 import { toPosition, toSpan } from './key-spans.js'
-import { INSTANCES, readKnownServices, searchKnownNames } from './known-services.js'
-import type { Read, Reader } from './reader.js'
+import {
+  PAGE_KEYS,
+  readKnownServices,
+  searchKnownNames,
+  searchRunningNames,
+} from './known-services.js'
+import type { Reader } from './reader.js'
 import { createValueTest, type Recognize, recognizeChild, searchPaths } from './search.js'
 import type { InstanceSummary, ServiceSummary } from './summaries.js'
 
@@ -36,9 +50,24 @@ export class ServiceReader {
     })
   }
 
+  /** Lists the services with instances, and then those that have ended, which can be many more. */
   async list(slice: Slice): Promise<Listed<ServiceSummary>> {
-    const { items: paths, next } = await this.#catalog.list(slice)
-    return { items: await this.#summarize(paths), next }
+    const { once, services } = this.#reader.coordinatorKeys
+    // The cursor for a service that has ended is the path of its record.
+    const afterEnded = slice.after?.startsWith(`${once}/`) && slice.after.slice(once.length + 1)
+    const running = afterEnded ? { items: [], next: undefined } : await this.#catalog.list(slice)
+    if (running.next !== undefined)
+      return { ...running, items: await this.#summarize(running.items) }
+    // A first page that ends here has all that run.
+    const known = slice.after === undefined ? new Set(running.items) : undefined
+    const search = searchEnded(this.#reader, slice, afterEnded || undefined, known)
+    const ended = await take(search, slice.limit + 1 - running.items.length)
+    const all = [
+      ...running.items.map((path) => ({ path, cursor: path })),
+      ...ended.map((name) => ({ path: `${services}/${name}`, cursor: `${once}/${name}` })),
+    ]
+    const { items, next } = toListed(all, slice.limit, ({ cursor }) => cursor)
+    return { items: await this.#summarize(items.map(({ path }) => path)), next }
   }
 
   /** Leaves out the paths that have no instance, and are not known. */
@@ -48,13 +77,12 @@ export class ServiceReader {
       .filter((path) => catalog.isCoordinated(path))
       .map((one) => catalog.toName(one))
     const all = new Map((await readKnownServices(reader, names)).map((one) => [one.name, one]))
-    const reads = paths.map((path): Read => [{ prefix: `${path}/` }, INSTANCES])
-    return (await reader.readMany(reads)).flatMap(({ kvs, count }, i) => {
+    const folders = paths.map((path) => `${path}/`)
+    return (await reader.readFolders(folders, PAGE_KEYS)).flatMap((kvs, i) => {
       const path = paths[i]!
       const name = catalog.toName(path)
       const known = catalog.isCoordinated(path) ? all.get(name) : undefined
       const instances = kvs.flatMap((kv) => parse(path, kv))
-      if (count > kvs.length) reader.isPartial = true
       if (instances.length === 0 && known === undefined) return []
       const { workers = [], unserved = [], ended } = known ?? {}
       const byVersion = Map.groupBy([...instances, ...workers], ({ version }) => version)
@@ -86,12 +114,12 @@ export class ServiceReader {
   }
 }
 
-/** Yields the paths of the registered and the known services of Coordinators, in the order of keys. */
+/** Yields the paths of the Coordinators' services that have instances, in the order of keys. */
 async function* searchOwn(reader: Reader, after: string | undefined): AsyncGenerator<string> {
   const root = `${reader.coordinatorKeys.services}/`
   const registered = searchPaths(reader, root, recognizeChild(root), after)
   let { value: next } = await registered.next()
-  for await (const name of searchKnownNames(reader, after?.slice(root.length))) {
+  for await (const name of searchRunningNames(reader, after?.slice(root.length))) {
     const path = root + name
     while (next !== undefined && toPosition(`${next}/`) <= toPosition(`${path}/`)) {
       if (next !== path) yield next
@@ -101,6 +129,21 @@ async function* searchOwn(reader: Reader, after: string | undefined): AsyncGener
   }
   if (next !== undefined) yield next
   yield* registered
+}
+
+/** Yields the names of the known services without instances that pass the filter. */
+async function* searchEnded(
+  reader: Reader,
+  slice: Slice,
+  after: string | undefined,
+  running: Set<string> | undefined,
+) {
+  const root = `${reader.coordinatorKeys.services}/`
+  for await (const name of searchKnownNames(reader, after)) {
+    if (!passesFilter(slice, name)) continue
+    running ??= new Set(await take(searchOwn(reader, after && root + after)))
+    if (!running.has(root + name)) yield name
+  }
 }
 
 function toParent(key: string): string {

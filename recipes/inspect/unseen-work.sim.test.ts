@@ -114,6 +114,16 @@ test('an invalid configuration shows until it is corrected', async () => {
   expect(await doctor()).toEqual([])
 })
 
+test('many failing elections of an instance do not hide its problem of another kind', async () => {
+  const { app } = sim.createInstance('a')
+  for (let i = 0; i < 25; i++) app.lead(`tenant-${i}`, () => Promise.reject(new Error('no')))
+  await sim.run(10_000)
+  const health = () => Promise.reject(new Error('no database'))
+  await sim.settle(app.register({ address: '127.0.0.1', port: 80, health }))
+  await sim.run(90_000)
+  expect(await doctor()).toContainEqual(expect.stringContaining('no database'))
+})
+
 test('a failing health check shows with its error, until it passes', async () => {
   let error: Error | undefined
   const { app } = sim.createInstance('a')

@@ -36,6 +36,7 @@ describeShops('services and overview', ({ shop, open }) => {
     await page.waitForURL(/queues.*id=may/)
     await page.goBack()
     sent.resolve()
+    await app.register({ address: '127.0.0.1', port: 80 })
     await app.close()
     await page.getByText('The last one closed in order.').waitFor()
     await page.getByRole('button', { name: 'Forget' }).click()
@@ -187,7 +188,7 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
     await page.getByRole('button', { name: 'Switch to the light theme' }).waitFor()
   })
 
-  test('says how many jobs it has checked, and checks the others on request', async () => {
+  test('says how many jobs it has checked, and checks all of them by itself, or on request', async () => {
     const cron = new Cron(shop().client, 'many')
     cleanups.push(() => cron.close())
     const names = Array.from({ length: 1_150 }, (_, i) => `job-${1_000 + i}`)
@@ -202,14 +203,16 @@ describeShop('an empty cluster', { hasWorkers: false }, ({ shop, open }) => {
     )
     const page = await open('overview')
     await findRow(page, 'Needs attention', 'job-1149', 'will not run').waitFor()
-    await page.getByText('Checked the first 1,100 jobs.').waitFor()
-    await page.getByRole('button', { name: 'Check all jobs' }).click()
     await page.getByText('Checked all 1,150 jobs').waitFor()
     const rows = findRow(page, 'Needs attention', 'will not run')
     expect(await rows.count()).toBe(20)
     await press(page.getByRole('region', { name: 'Needs attention' }), 'Show all')
     await rows.filter({ hasText: 'job-2149' }).waitFor()
     expect(await rows.count()).toBe(22)
+    await cron.put({ name: 'job-3000', handler: 'work', schedule: '0 0 1 1 *' })
+    await page.getByRole('button', { name: 'Check all jobs' }).click()
+    await page.getByText('Checked all 1,151 jobs').waitFor()
+    await findRow(page, 'Needs attention', 'job-3000', 'will not run').waitFor()
   })
 
   test('goes on refreshing after slow responses', async () => {

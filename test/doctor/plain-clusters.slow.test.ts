@@ -157,7 +157,8 @@ test('does not call members down that only this machine cannot reach', async () 
   const { cluster, endpoints } = await startProcesses(3, advertise(closed))
   const report = await doctor(endpoints.slice(0, 1))
   expect(report).toMatchObject({ code: 0, found: [NO_USERS] })
-  expect(report.passed).toEqual(expect.arrayContaining(['quorum', 'members']))
+  expect(report.passed).toContain('quorum')
+  expect(report.unchecked).toContain('members')
   expect(report.notChecked).toContainEqual({
     check: 'clocks',
     reason: 'm2, m3: no response at the advertised URL.',

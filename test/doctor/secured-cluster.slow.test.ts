@@ -127,7 +127,13 @@ describeWithTools({ openssl }, 'a secured cluster', () => {
     const report = await ask(undefined, '--user=viewer:wrong')
     expect(report).toMatchObject({ code: 1, found: ['error connection credentials'] })
     expect(report.passed).toEqual(expect.arrayContaining(['clocks', 'backups']))
-    expect(report.unchecked).toEqual(['quorum', 'authentication', 'proxy', ...RECIPE_CHECKS])
+    expect(report.unchecked).toEqual([
+      'quorum',
+      'members',
+      'authentication',
+      'proxy',
+      ...RECIPE_CHECKS,
+    ])
   })
 
   test('names a certificate near its end, until it is renewed', async () => {

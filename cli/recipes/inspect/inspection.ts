@@ -44,6 +44,7 @@ export interface InspectFlags {
   readonly before?: string
   readonly all?: boolean
   readonly dead?: boolean
+  readonly ended?: boolean
   readonly filter?: string
   readonly byError?: boolean
   readonly withGroups?: boolean
@@ -65,6 +66,9 @@ export interface View {
   /** For standard error. */
   readonly notes?: readonly string[]
 }
+
+/** What a command says about a page with `isPartial`. */
+export const PARTIAL_NOTE = 'Some keys were not read: the user may not, or there are too many.'
 
 const WATCH_INTERVAL_MS = 1_000
 const CLEAR_SCREEN = '\x1b[H\x1b[2J'
@@ -155,7 +159,7 @@ export class Inspection {
   toView<T>(page: InspectorPage<T>, nouns: string, columns: Columns<T>): View {
     const { items, next, isPartial } = page
     const notes = [
-      ...(isPartial ? ['Some keys were not read: the user may not, or there are too many.'] : []),
+      ...(isPartial ? [PARTIAL_NOTE] : []),
       ...(next === undefined ? [] : [`For the next page, add: --after ${next}`]),
     ]
     const where = isPartial ? ' among the keys that could be read' : ''

@@ -4,14 +4,14 @@ import type { Client } from '../../../client/index.js'
 import { Inspector } from '../../../recipes/internal.js'
 import type { RecipeKind } from '../../completion/value-kinds.js'
 
-/** Returns the first 200 names, and the short forms of those that are unambiguous. */
+/** Returns the first 200 names that contain the typed text, and the short forms of those that are unambiguous. */
 export async function listRecipeNames(
   client: Client,
   kind: RecipeKind,
   { prefix, typed, signal }: { prefix: string | undefined; typed: string; signal: AbortSignal },
 ): Promise<string[]> {
   const inspector = new Inspector(client, prefix ? { prefix: prefix.replace(/\/+$/, '') } : {})
-  const page = { limit: 200, signal }
+  const page = { limit: 200, filter: typed, signal }
   const lists = {
     lock: () => inspector.locks(page),
     leader: () => inspector.leaders(page),

@@ -19,7 +19,8 @@ import type { Columns, InspectFlags, Inspection, View } from './inspection.js'
 import { shorten } from './text.js'
 
 const TARGET_FLAGS = '--coredns, --traefik and --prometheus'
-const FORGET_HINT = 'To remove a service without instances, run: conclave services forget <service>'
+const FORGET_HINT =
+  'To remove services without instances, run: conclave services forget <service>..., or --ended for all'
 
 const SERVICES: Columns<ServiceSummary> = {
   SERVICE: ({ name }) => name,
@@ -57,13 +58,17 @@ const UNREGISTERED: Columns<Worker> = {
 const UNREGISTERED_ROWS = 100
 
 /**
- * Lists the services or the instances of one, or forgets one. With a flag that names a format,
+ * Lists the services or the instances of one, or forgets services. With a flag that names a format,
  * `export` runs the exporter; without one, it is the name of a service like any other.
  */
 export async function services(inspection: Inspection): Promise<void> {
   const { inspector, context } = inspection
   const flags = inspection.flags as InspectFlags & ExportFlags
-  if (inspection.args.length === 2 && inspection.args[0] === 'forget') return forget(inspection)
+  const [verb, ...names] = inspection.args
+  if (verb === 'forget' && (names.length > 0 || flags.ended))
+    return (await import('./forget-services.js')).forgetServices(inspection, names)
+  if (flags.ended)
+    throw badArguments('--ended needs the word forget: conclave services forget --ended')
   const name = inspection.findName()
   if (hasExportTarget(flags)) {
     const { at, rev, watch, filter, after } = flags
@@ -104,16 +109,6 @@ export async function services(inspection: Inspection): Promise<void> {
   })
   // A script may wait for a registration by the exit code.
   if (notFound !== undefined && !flags.watch) throw notFound
-}
-
-async function forget(inspection: Inspection): Promise<void> {
-  const [name, flags] = [inspection.args[1]!, inspection.flags as InspectFlags & ExportFlags]
-  if (flags.at !== undefined || flags.rev || flags.watch || hasExportTarget(flags))
-    throw badArguments(
-      "'services forget' takes none of --at, --rev, --watch and the flags of export",
-    )
-  await inspection.inspector.forgetService(name)
-  inspection.report({ name }, `Forgot the missing instances of '${name}'.`)
 }
 
 /** Returns the error for a known service without instances. */

@@ -167,6 +167,8 @@ export function* checkMembers(survey: Survey): Iterable<Outcome> {
         detail: `It runs, but is disconnected from ${names}.`,
         remedy: 'Check the network between them, their peer URLs and their peer certificates.',
       }
+    else if (health !== 'up')
+      yield { check, reason: `${subject}: no write has committed through it.` }
   }
 }
 

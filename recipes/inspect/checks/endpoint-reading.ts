@@ -105,6 +105,11 @@ export interface EndpointReading {
   readonly write?: PromiseSettledResult<Alarms | undefined> | undefined
 }
 
+/** Whether a write through the endpoint has committed. */
+export function hasCommitted(reading: EndpointReading | undefined): boolean {
+  return reading?.write?.status === 'fulfilled'
+}
+
 /** Reads the metrics of one of the client's endpoints. @throws {ConclaveError} */
 export async function scrape(
   { clock, maintenance }: Client,

@@ -5,7 +5,7 @@
 
 import { hasCode } from '../../core/errors.js'
 import { isRefusal } from './auth-state.js'
-import { type EndpointReading, parseMemberId } from './endpoint-reading.js'
+import { type EndpointReading, hasCommitted, parseMemberId } from './endpoint-reading.js'
 import type { Survey, SurveyedMember } from './survey.js'
 
 /**
@@ -56,11 +56,6 @@ export function countTolerated(survey: Survey): number | undefined {
 /** Returns the responses of the given endpoints, and then those of the members. */
 export function listReadings({ endpoints, members }: Survey): EndpointReading[] {
   return [...endpoints, ...members.flatMap(({ reading }) => reading ?? [])]
-}
-
-/** Whether a write through the endpoint has committed. */
-export function hasCommitted(reading: EndpointReading | undefined): boolean {
-  return reading?.write?.status === 'fulfilled'
 }
 
 /** Returns the error of a write through an endpoint that responds, unless its user was refused. */

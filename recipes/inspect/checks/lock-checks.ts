@@ -10,7 +10,7 @@ const OLD_LOCK_MS = 5 * 60_000
 /** With waiters, a hold is too long after this time, and ten times the longest of the earlier ones. */
 const UNUSUAL_MS_MIN = 15_000
 const EARLIER_TERMS_MIN = 3
-/** Upper bound on the locks of one page whose history is read. */
+/** Upper bound on the histories that are read for locks which are findings by their age alone. */
 const HISTORIES_MAX = 10
 
 /** Returns the longest earlier hold of the locks that may be held unusually long, by path. */
@@ -23,7 +23,9 @@ export async function readUsualHolds(
   const suspects = locks.filter(
     (one) => one.waiting > 0 && measureHeldMs(one, nowMs) > UNUSUAL_MS_MIN,
   )
-  for (const { path } of suspects.slice(0, HISTORIES_MAX)) {
+  const isOld = (lock: LockSummary) => measureHeldMs(lock, nowMs) > OLD_LOCK_MS
+  const old = suspects.filter(isOld).slice(0, HISTORIES_MAX)
+  for (const { path } of [...old, ...suspects.filter((one) => !isOld(one))]) {
     const { items } = await listTerms(reader, path)
     // A term that began before the search has lasted no longer than since its request.
     const asked = await reader.readTimes(

@@ -10,11 +10,11 @@ import { explainLoss, LOSS_NOUNS } from '../../core/losses/loss.js'
 import { spellPath, take, toListed } from '../catalog.js'
 import type { InspectListOptions, Inspector } from '../inspector.js'
 import { Reader } from '../reader.js'
-import { recognizeChild, searchPaths } from '../search.js'
+import { searchServices } from '../service-search.js'
 import { formatWhen } from '../wording.js'
 import type { Finding } from './report.js'
 
-/** Upper bound on the services of one page, and on the findings for each. */
+/** Upper bound on the services of one page, and on the samples for each. */
 const SERVICES_MAX = 100
 const FINDINGS_MAX = 20
 
@@ -26,8 +26,7 @@ export async function checkLosses(
 ) {
   const reader = new Reader(client, prefix, page)
   const root = `${reader.coordinatorKeys.once}/`
-  const paths = searchPaths(reader, root, recognizeChild(root), page.after && root + page.after)
-  const services = (await take(paths, SERVICES_MAX + 1)).map((path) => path.slice(root.length))
+  const services = await take(searchServices(reader, toLossFolder, page.after), SERVICES_MAX + 1)
   const { items, next } = toListed(services, SERVICES_MAX, String)
   const found = await reader.readMany(
     items.map((service) => [{ prefix: toLossFolder(root + service) }, { limit: RECORDS_MAX }]),

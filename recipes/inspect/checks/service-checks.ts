@@ -6,14 +6,15 @@ import { type KnownService, readKnownServices, searchKnownNames } from '../known
 import { Reader } from '../reader.js'
 import type { Finding } from './report.js'
 
-/** Upper bound on the services of one page. */
+/** Default of the upper bound on the services of one page. */
 const SERVICES_MAX = 100
 
 /** Checks one page of services. @throws {ConclaveError} */
 export async function checkServices({ client, prefix }: Inspector, page: InspectListOptions) {
   const reader = new Reader(client, prefix, page)
-  const names = await take(searchKnownNames(reader, page.after), SERVICES_MAX + 1)
-  const { items, next } = toListed(names, SERVICES_MAX, String)
+  const { after, limit = SERVICES_MAX } = page
+  const names = await take(searchKnownNames(reader, after), limit + 1)
+  const { items, next } = toListed(names, limit, String)
   const findings = (await readKnownServices(reader, items)).flatMap(findProblem)
   return { findings, checked: items.length, next, isPartial: reader.isPartial }
 }

@@ -12,12 +12,12 @@ import { isRefusal, readAuthEnabled } from './auth-state.js'
 import {
   type EndpointReading,
   FRESH_MS_MAX,
+  hasCommitted,
   type Metrics,
   parseMemberId,
   readEndpoint,
   scrape,
 } from './endpoint-reading.js'
-import { hasCommitted } from './health.js'
 import { surveyUsers, type UsersSurvey } from './users-reading.js'
 
 /** Upper bound on the members that are asked besides the given endpoints. */

@@ -15,13 +15,12 @@ import { COUNT, Reader } from '../reader.js'
 import { createValueTest, type Recognize, searchPaths } from '../search.js'
 import type { Finding } from './report.js'
 
-/** Upper bound on the topics of one page, and on the cursors of each, of which the slowest count. */
+/** Upper bound on the topics of one page, and on the cursors that one read returns. */
 const TOPICS_MAX = 1_000
-const CURSORS_MAX = 20
+const CURSORS_MAX = 1_000
 const UNREAD_MAX = DEFAULT_RETENTION.count
 
 const CURSOR_KEY = /^(.*[^/])\/cursor\/[^/]+$/s
-const SLOWEST = { sort: 'value', order: 'ascending', limit: CURSORS_MAX } as const
 const NEWEST = { sort: 'createRevision', order: 'descending', limit: UNREAD_MAX + 1 } as const
 
 /** Checks one page of topics. @throws {ConclaveError} */
@@ -30,21 +29,22 @@ export async function checkTopics({ client, prefix }: Inspector, page: InspectLi
   const catalog = createCatalog(reader)
   const { items, next } = await catalog.list({ limit: TOPICS_MAX, after: page.after })
   const stores = items.map((path) => new TopicStore(client, path))
-  const found = await reader.readEach(stores, ({ cursors, floorKey, messages }) => [
-    [cursors, SLOWEST],
+  const folders = stores.map(({ cursors }) => cursors.prefix)
+  const allCursors = await reader.readFolders(folders, CURSORS_MAX)
+  const found = await reader.readEach(stores, ({ floorKey, messages }) => [
     [floorKey],
     [messages, COUNT],
   ])
   const findings: Finding[] = []
   for (const [i, store] of stores.entries()) {
-    const [cursors, floorKey, messages] = found[i]!
+    const [cursors, [floorKey, messages]] = [allCursors[i]!, found[i]!]
     const floor = parseFloor(floorKey!.kvs[0])
-    const isLong = cursors!.count > 0 && messages!.count > UNREAD_MAX
+    const isLong = cursors.length > 0 && messages!.count > UNREAD_MAX
     const newest = isLong ? (await reader.listKeys(store.messages, NEWEST)).kvs : []
     const subject = catalog.isCoordinated(store.name)
       ? catalog.toName(store.name)
       : `./${store.name}`
-    for (const cursor of cursors!.kvs) {
+    for (const cursor of cursors) {
       const start = findCursorStart(cursor, floor)
       const hasMissed = start > 0 && start <= floor.revision
       if (hasMissed || start <= (newest[UNREAD_MAX]?.createRevision ?? -1))

@@ -1,17 +1,13 @@
 /** The list of what needs attention, most urgent first, and how much has been checked. */
 
 import { useSignal } from '@preact/signals'
-import type { Finding as CheckFinding } from '../../../../recipes/inspect/checks/report.js'
+import type { Finding } from '../../../../recipes/inspect/checks/report.js'
 import { Badge, Muted, Name, NameLink } from '../../components/inline.js'
 import { Callout, Card, Loaded } from '../../components/layout.js'
 import { Table } from '../../components/table.js'
-import type { Data } from '../../state/api.js'
-import { type Result, useQuery } from '../../state/live-query.js'
-import { formatNumber, toExactName } from '../../text/format.js'
+import { useQuery } from '../../state/live-query.js'
+import { formatNumber } from '../../text/format.js'
 import { byUrgency, type Check } from './use-check.js'
-
-/** The page checks the status of instances itself, because it reads them anyway. */
-type Finding = Omit<CheckFinding, 'check'> & { readonly check: string }
 
 /** What the subject of a check is, and the view that shows it. The default is the cluster. */
 const KINDS: Readonly<Record<string, { noun: string; view: string }>> = {
@@ -28,17 +24,15 @@ const CLUSTER_PAUSE_MS = 3_000
 
 interface AttentionProps {
   checks: Readonly<Record<string, Check>>
-  services: Result<Data<'services'>>
 }
 
 /** The card. */
-export function Attention({ checks, services }: AttentionProps) {
+export function Attention({ checks }: AttentionProps) {
   const cluster = useQuery('checkCluster', {}, { pauseMs: CLUSTER_PAUSE_MS })
   const all = Object.values(checks)
   const notChecked = [...new Set(cluster.data?.notChecked.map(({ check }) => check))]
   const lists: (readonly Finding[])[] = [
     cluster.data?.findings ?? [],
-    checkServices(services.data),
     ...all.map(({ findings }) => findings),
   ]
   const shownMax = useSignal(SHOWN_MAX)
@@ -49,10 +43,10 @@ export function Attention({ checks, services }: AttentionProps) {
   const shown = lists
     .flatMap((list) => [...list].sort(byUrgency).slice(0, shownMax.value))
     .sort(byUrgency)
-  const isRead = cluster.data && services.data && all.every(({ checked }) => checked !== undefined)
-  const error = [...all, cluster, services].find((one) => one.error)?.error
+  const isRead = cluster.data && all.every(({ checked }) => checked !== undefined)
+  const error = [...all, cluster].find((one) => one.error)?.error
   const isPartial = all.some((one) => one.isPartial)
-  const isWhole = all.every(({ hasMore }) => !hasMore) && !services.data?.next
+  const isWhole = all.every(({ hasMore }) => !hasMore)
   return (
     <Card
       title="Needs attention"
@@ -137,17 +131,4 @@ function Coverage({ nouns, check }: { nouns: string; check: Check }) {
       </button>
     </div>
   )
-}
-
-function checkServices(page: Data<'services'> | undefined): Finding[] {
-  return (page?.items ?? [])
-    .filter(({ up, instances }) => up < instances)
-    .map((one) => ({
-      check: 'services',
-      subject: toExactName(one),
-      severity: one.up === 0 ? 'error' : 'warning',
-      problem: `${one.up} of ${one.instances} up`,
-      detail: 'Instances are starting, draining or down.',
-      remedy: 'Read the logs of the instances that stay down.',
-    }))
 }

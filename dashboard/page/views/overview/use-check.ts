@@ -1,4 +1,4 @@
-/** Checks the first jobs, queues or locks all the time, the next page now and then, and all on request. */
+/** Checks the first jobs, queues or locks all the time, and the others page by page, or at once on request. */
 
 import { signal } from '@preact/signals'
 import { useEffect, useMemo, useRef } from 'preact/hooks'
@@ -9,25 +9,27 @@ import { past, toSearch } from '../../state/route.js'
 
 type Checked = Data<'checkJobs'>
 
-/** Upper bound on the findings that are kept of the later pages. */
-const FINDINGS_MAX = 1_000
 /** The rest of the view is read first. */
-const SECOND_PAGE_DELAY_MS = 2_000
-const SECOND_PAGE_PAUSE_MS = 60_000
+const PAGE_PAUSE_MS_MIN = 2_000
+/** The pause after a page, as a multiple of the time that it took. Several checks run side by side. */
+const PAGE_PAUSE_FACTOR = { quiet: 10, busy: 200 }
+const ROUND_PAUSE_MS = 60_000
 
 /** The state of one check. */
 export type Check = ReturnType<typeof useCheck>
 
 /** Runs a check while the component is shown. */
 export function useCheck(
-  name: `check${'Jobs' | 'Queues' | 'Locks' | 'Leaders' | 'Services' | 'Losses'}`,
+  name: `check${'Jobs' | 'Queues' | 'Locks' | 'Leaders' | 'Instances' | 'Services' | 'Losses'}`,
   options: { pauseMs?: number } = {},
 ) {
   const { data: first, error } = useQuery(name, {}, options)
   const moment = past.value ?? {}
-  const { rest, ended } = useMemo(
+  const { rest, round, ended } = useMemo(
     () => ({
-      rest: signal<(Checked & { isRunning: boolean; isAsked: boolean }) | undefined>(undefined),
+      rest: signal<(Checked & { isRunning: boolean }) | undefined>(undefined),
+      /** What the pages of an unfinished round have found. */
+      round: { current: undefined as Checked | undefined },
       ended: new AbortController(),
     }),
     [toSearch(moment)],
@@ -35,33 +37,44 @@ export function useCheck(
   useEffect(() => () => ended.abort(), [ended])
   const next = useRef<string | undefined>(undefined)
   next.current = first?.next
-  /** Unless the visitor has asked, checks one page, and keeps the last findings meanwhile. */
+  /** Unless the visitor has asked, checks one page. A whole round stays shown until the next one ends. */
   const checkRest = async (isAsked: boolean) => {
-    let all: Checked = { findings: [], checked: 0, next: next.current, isPartial: false }
+    const start: Checked = { findings: [], checked: 0, next: next.current, isPartial: false }
+    let all = (!isAsked && round.current) || start
+    const last = isAsked ? undefined : rest.peek()
     try {
       for (let page = 0; all.next !== undefined && (isAsked || page === 0); page++) {
-        rest.value = { ...((!isAsked && rest.peek()) || all), isRunning: true, isAsked }
+        rest.value = { ...(last ?? all), isRunning: true }
         const { data } = await query(name, { ...moment, after: all.next }, ended.signal)
-        const findings = [...all.findings, ...data.findings].sort(byUrgency).slice(0, FINDINGS_MAX)
+        const findings = [...all.findings, ...data.findings]
         const isPartial = all.isPartial || data.isPartial
         all = { findings, checked: all.checked + data.checked, next: data.next, isPartial }
       }
     } catch (failure) {
       if (isAsked && !ended.signal.aborted) notify((failure as ApiError).message, true)
     }
-    rest.value = { ...all, isRunning: false, isAsked }
+    round.current = all.next === undefined ? undefined : all
+    const keepsLast = round.current && last && last.next === undefined
+    rest.value = { ...(keepsLast ? last : all), isRunning: false }
   }
   const isLimited = first?.next !== undefined
   useEffect(() => {
     if (!isLimited) return
-    const check = () => {
-      const last = rest.peek()
-      const isDue = !last?.isAsked && !past.peek() && !document.hidden && isClusterQuiet()
-      if (last === undefined || (isDue && !last.isRunning)) void checkRest(false)
-      timer = setTimeout(check, SECOND_PAGE_PAUSE_MS)
+    let isOver = false
+    const check = async () => {
+      const [last, startMs] = [rest.peek(), performance.now()]
+      const isDue = !document.hidden && (round.current || !past.peek())
+      if (last === undefined || (isDue && !last.isRunning)) await checkRest(false)
+      const factor = PAGE_PAUSE_FACTOR[isClusterQuiet() ? 'quiet' : 'busy']
+      const leastMs = round.current ? PAGE_PAUSE_MS_MIN : ROUND_PAUSE_MS
+      if (!isOver)
+        timer = setTimeout(check, Math.max(leastMs, factor * (performance.now() - startMs)))
     }
-    let timer = setTimeout(check, SECOND_PAGE_DELAY_MS)
-    return () => clearTimeout(timer)
+    let timer = setTimeout(check, PAGE_PAUSE_MS_MIN)
+    return () => {
+      isOver = true
+      clearTimeout(timer)
+    }
   }, [isLimited, ended])
   const later = isLimited ? rest.value : undefined
   return {
