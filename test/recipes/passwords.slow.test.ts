@@ -59,7 +59,7 @@ test('jobs, items and leaders hide it, also in records that an earlier release h
         kv
           .text()
           .replaceAll(HIDDEN, URL)
-          .replace(/,"hidden":\d+/g, ''),
+          .replace(/"hidden":"\w+"/g, '"hidden":0'),
       )
     for (const command of ['doctor', 'cron history shop/dump', 'queue dead mails', 'leaders']) {
       const args = [...command.split(' '), '-w=json', `--endpoints=${server.clientUrls}`]
