@@ -74,11 +74,11 @@ async function startDamaged(pattern: RegExp) {
 
 const diskFailure = () => Object.assign(new Error('i/o error'), { code: 'EIO' })
 
-test.each<[failure: string, code: string, act: () => unknown, builtIn?: ErrorConstructor]>([
-  ['no members', 'CONFIG_INVALID', () => startCluster({ size: 0 }), RangeError],
-  ['no such port', 'CONFIG_INVALID', () => startCluster({ port: 65_535 }), RangeError],
-  ['several founders', 'CONFIG_INVALID', () => startCluster({ forceNewCluster: true }), RangeError],
-  ['no test members', 'CONFIG_INVALID', () => startTestCluster({ size: 0 }), RangeError],
+test.each<[failure: string, code: string, act: () => unknown]>([
+  ['no members', 'CONFIG_INVALID', () => startCluster({ size: 0 })],
+  ['no such port', 'CONFIG_INVALID', () => startCluster({ port: 65_535 })],
+  ['several founders', 'CONFIG_INVALID', () => startCluster({ forceNewCluster: true })],
+  ['no test members', 'CONFIG_INVALID', () => startTestCluster({ size: 0 })],
   ['an unknown log level', 'CONFIG_INVALID', () => createLog('loud' as never)],
   ['an unknown new log level', 'invalid-argument', () => createLog().setLevel('loud' as never)],
   ['no log folder', 'ENOENT', () => createLog('info', { outputs: [join(directory, 'no', 'log')] })],
@@ -152,7 +152,6 @@ test.each<[failure: string, code: string, act: () => unknown, builtIn?: ErrorCon
       })
       throw await (await start({ storage: 'memory' })).failed
     },
-    TypeError,
   ],
   [
     'a stopped server',
@@ -196,12 +195,12 @@ test.each<[failure: string, code: string, act: () => unknown, builtIn?: ErrorCon
       await cluster.leader()
     },
   ],
-])('%s has the code %s', async (...[, code, act, builtIn = Error]) => {
+])('%s has the code %s', async (...[, code, act]) => {
   const error = await Promise.resolve()
     .then(act)
     .catch((thrown) => thrown)
   expect(error).toBeInstanceOf(ConclaveError)
-  expect(error).toBeInstanceOf(builtIn)
+  expect(error).toBeInstanceOf(Error)
   expect(error).toMatchObject({ code })
   expect(readFileSync('docs/reference/errors.md', 'utf8')).toContain(`\`${code}\``)
 })

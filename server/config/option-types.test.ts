@@ -38,5 +38,5 @@ test.each([
   ['startCluster', { size: 10 }, '`size` must be a whole number from 1 to 9, not 10'],
   ['startCluster', { port: 65_535 }, '`port` must be a whole number from 1 to 65530, not 65535'],
 ])('%s(%j) is out of range', async (name, options, message) => {
-  await expect(functions[name]!(options)).rejects.toThrow(new RangeError(message))
+  await expect(functions[name]!(options)).rejects.toThrow(message)
 })

@@ -19,7 +19,7 @@ import { indentStack, shorten } from './text.js'
 export async function locks(inspection: Inspection): Promise<void> {
   const { args, inspector, flags } = inspection
   if (args[0] === 'release') return release(inspection)
-  if (flags.yes || flags.token) throw badArguments("--yes and --token are for 'locks release'")
+  if (flags.yes || flags.token) throw badArguments("--token and --yes are for 'locks release'")
   const name = inspection.findName()
   return inspection.show(async (page) =>
     name === undefined

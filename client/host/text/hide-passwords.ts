@@ -19,7 +19,7 @@ const SEPARATORS = [
   /(?:\\?["'])?\]?[ \t]{0,8}=>?[ \t]{0,8}/, // name=value
   /:[ \t]{1,8}|:(?=["'])/, // name: value
   /\\?":[ \t]{0,8}|':[ \t]{0,8}(?=["'\d])/, // "name": value
-  /(?<=(?:^|\s)--[\w-]{1,64}) (?!-)/, // --name value
+  /(?<=(?:^|\s)--[\w-]{1,64}) (?!-|and -)/, // --name value
 ]
 /** The ends of the names whose values are secrets. The groups mark headers and tokens. */
 const NAMES =
