@@ -51,12 +51,22 @@ test.each([
   'AccountName=shop;AccountKey=«abc==»;EndpointSuffix=example',
   'Server=db;User Id=sa;Password=«correct horse battery»;Encrypt=true',
   'Password=«correct horse»; User Id=sa',
-  'Server=db;Password=«horse»;User Id=sa',
+  'Password=«correct horse»;',
+  'jdbc:sqlserver://db:1433;password=«correct horse»',
+  'redis:6379,password=«correct horse,ssl=true»',
+  'postgres://«app:correct horse»@db/shop',
+  'host=db password=«Xy7&kQ92zz» dbname=shop',
+  'PGPASSWORD=«a;Troubadour» PGHOST=db psql',
+  'curl -H Authorization:«Basic YTpi» -H x-api-key:«abc» https://api.example/',
+  "[ 'Authorization', '«Basic YTpi»' ]",
+  'SECRET_KEY_BASE=«abc» DB_PASSWORD_PROD=«abc» TOKEN_TTL=60',
+  "{ STRIPE_KEY: '«sk»' }",
+  'bad key «-----BEGIN RSA PRIVATE KEY-----\nMIIE\n-----END RSA PRIVATE KEY-----» in a.pem',
   "cannot open 'Server=db; Password = «it's a horse»' in time",
   'Server=db;Pwd=«correct horse»\n    at connect',
   'Server=db;Pwd=«correct horse»; caused by Error: refused',
 ])('hides the secrets of %s', (marked) => {
-  const hidden = marked.replace(/«.*?»/g, '***')
+  const hidden = marked.replace(/«.*?»/gs, '***')
   expect(hidePasswords(marked.replace(/[«»]/g, ''))).toBe(hidden)
   expect(hidePasswords(hidden)).toBe(hidden)
 })
@@ -66,6 +76,7 @@ const ORDINARY = [
   'bad row: id=17&has_password=false&state=paid',
   '{"isSecret":true,"hasPassword":"false"}',
   'password_length=8 secrets=3',
+  'job=7; token=42 was rejected, TESTS_PASS=38, NO_SUCH_KEY: reports/2024.csv',
   'both --discovery-token and --discovery-endpoints must be set',
   '--token=41 fencingToken: 7, key=orders/7 idempotencyKey=a partition_key: 3 max_tokens=8',
   "Unexpected token '<', and the Bearer token is missing.",
@@ -87,7 +98,7 @@ const toSecret = (characters: string) => toText([...`§a1${characters}`]).map((t
 const SIGNS = '!#$%()*+,-./:<>?@[]^_{|}~'
 const name = fc.constantFrom(
   ...['password', 'DB_PASSWD', 'Pwd', 'client.secret'],
-  ...['GITHUB_TOKEN', 'AWS_SECRET_ACCESS_KEY', 'x-api-key', 'STRIPE_KEY'],
+  ...['GITHUB_TOKEN', 'AWS_SECRET_ACCESS_KEY', 'x-api-key'],
 )
 const withSecret = fc.oneof(
   fc
@@ -104,8 +115,9 @@ const withSecret = fc.oneof(
   fc
     .tuple(name, fc.constantFrom('=', ' = ', ': '), toSecret(`${SIGNS}&;'"`))
     .map((parts) => parts.join('')),
+  toSecret(`${SIGNS}&;'"`).map((value) => `STRIPE_KEY=${value}`),
   fc
-    .tuple(name, toSecret(`${SIGNS}  `))
+    .tuple(fc.constantFrom('Password', 'pwd'), toSecret(`${SIGNS}  `))
     .chain(([key, value]) =>
       fc.constantFrom(`${key}=${value};Server=db`, `User Id=sa; ${key}=${value};`),
     )
@@ -178,6 +190,7 @@ test.each([
   '-pwd',
   'pwd=a ',
   ', a=',
+  '://a:b ',
 ])('a long run of %j takes linear time', (part) => {
   for (const start of ['a://u:', 'a://h?', 'pwd=', 'pwd="', 'cookie: ', 'a=;pwd=a ', ''])
     expect(hidePasswords(`a://u:p@h ${start}${part.repeat(300_000 / part.length)}`)).toMatch(

@@ -21,30 +21,36 @@ const SEPARATORS = [
   /\\?":[ \t]{0,8}|':[ \t]{0,8}(?=["'\d])/, // "name": value
   /(?<=(?:^|\s)--[\w-]{1,64}) (?!-|and -)/, // --name value
 ]
-/** The ends of the names whose values are secrets. The groups mark headers and tokens. */
-const NAMES =
-  /(authorization|cookie)|password|passwd|pwd|passphrase|secret|(token)|(?:api|access|secret|private|account)[_-]?key/
 const SEPARATOR = `(?:${SEPARATORS.map(({ source }) => source).join('|')})`
+/** The ends of the names whose values are secrets, with what leads to the value. */
 const SECRET_NAMES = [
-  new RegExp(`(?:${NAMES.source})${SEPARATOR}`, 'gi'),
-  new RegExp(`[A-Z\\d]_(?:KEY|PASS)${SEPARATOR}`, 'g'),
+  new RegExp(`(?:password|passwd|pwd|passphrase|secret)${SEPARATOR}`, 'gi'),
+  new RegExp(`(?<maybeNumber>token)${SEPARATOR}`, 'gi'),
+  new RegExp(`(?:api|access|secret|private|account)[_-]?key${SEPARATOR}|api-key:`, 'gi'),
+  new RegExp(`(?<header>authorization|cookie)(?:${SEPARATOR}|:|["'], ?(?=["']))`, 'gi'),
+  /(?<maybeNumber>\w_(?:KEY|PASS)|(?:SECRET|PASSWORD|TOKEN)_\w{1,32})(?:=|\\?["']?: ?(?=\\?["']))/g,
   /\bBearer (?=[\w.~+/-]{0,256}\d)/g,
 ]
 const BOOLEAN = /(?:true|false)(?![^\s&;,)\]}'"`\\.]|\.\S)/iy
-const FENCING_TOKEN = /^\d{1,16}$/
+/** Such as a fencing token, or a count. */
+const NUMBER = /^\d{1,16}$/
 /** ODBC quotes a value with braces. */
 const QUOTE = /\\?["'`]|\{/y
 /** The start of a list of texts. */
 const LIST_START = /\[\s{0,16}(?=\\?["'`])/y
 /** A value without quotes, up to white space or the next `name=`. */
-const BARE_VALUE = /\S*?(?=\s|[&;][\w.-][\w .-]{0,63}=|$)/y
+const BARE_VALUE = /\S*?(?=\s|[&;][\w.-]{1,64}=|$)/y
 /** The value of a header: a scheme such as `Basic`, and then one word or a list of `name=value`. */
 const HEADER_VALUE = /(?:[a-z][\w-]{0,31} {1,8}(?=\S))?\S*(?:(?<=[,;]) [\w.-]{1,64}=\S*)*/iy
-/** The further words of a value in a connection string, up to the next `;name=`. */
-const WORDS_BEFORE_SETTING = / [^;=\r\n]{0,256}(?=; ?[\w .-]{1,64}=)/y
-/** The same for a value that follows another setting, and may be the last. */
-const LAST_WORDS = / (?:[^;"'`\r\n]|["'`](?=\w))*/y
-const AFTER_SETTING = /(?<==[^;=\r\n]{0,256}; ?[\w .-]{1,64}= {0,8})/y
+/** Secrets that can contain white space. The group is the part in front of the secret. */
+const LONG_SECRETS = [
+  // A password in a connection string: after another setting, or before a semicolon.
+  /((?:; ?|,)(?:password|pwd) {0,8}= {0,8})(?![ "'`{]|\\["']|true\b|false\b)(?:[^;"'`\r\n]|["'`](?=\w))+/gi,
+  /(\b(?:password|pwd) {0,8}= {0,8})(?![ "'`{]|\\["']|true\b|false\b)[^;=\r\n]{1,256}(?=;)/gi,
+  // The login of a URL, unless a port ends the URL.
+  /(:\/\/)[^\s/:@]{0,256}:(?!\d+\W)[^/@\r\n]{1,256}(?=@)/g,
+  /()-----BEGIN [A-Z ]{0,16}PRIVATE KEY-----.*?(?:-----END [A-Z ]{0,32}-----|$)/gs,
+]
 /** Punctuation that belongs to the sentence around a value. */
 const PUNCTUATION = /['"`)\]}.,;:]{1,3}$/
 
@@ -69,11 +75,11 @@ export function hidePasswords(text: string): string {
 function hideOnce(text: string): string {
   // All searches read the original, since hiding one secret can remove what marks another.
   const named = SECRET_NAMES.flatMap((names) => [...findNamedValues(text, names)])
-  const spans = [...findInUrls(text), ...named].sort(([a], [b]) => a - b)
+  const spans = [...findInUrls(text), ...findLongSecrets(text), ...named].sort(([a], [b]) => a - b)
   let result = ''
   let position = 0
   for (const [start, end] of spans) {
-    if (start === end) continue
+    if (start >= end) continue
     if (start > position) result += text.slice(position, start) + HIDDEN
     position = Math.max(position, end)
   }
@@ -99,7 +105,7 @@ function* findInUrls(text: string): Generator<Span> {
 
 function* findNamedValues(text: string, names: RegExp): Generator<Span> {
   let end = 0
-  for (const { 0: name, 1: header, 2: token, index } of text.matchAll(names)) {
+  for (const { 0: name, groups, index } of text.matchAll(names)) {
     let start = index + name.length
     if (start < end) continue
     start += readAt(LIST_START, text, start).length
@@ -109,23 +115,17 @@ function* findNamedValues(text: string, names: RegExp): Generator<Span> {
     if (boolean !== '' && text.startsWith(quote, start + boolean.length)) continue
     const value = quote
       ? text.slice(start, findClosingQuote(text, quote, start))
-      : header
-        ? readAt(HEADER_VALUE, text, start)
-        : readBareValue(text, start)
+      : readAt(groups?.['header'] ? HEADER_VALUE : BARE_VALUE, text, start)
     end = start + value.length
     const secret = quote ? value : dropPunctuation(value)
-    if (!token || !FENCING_TOKEN.test(secret)) yield [start, start + secret.length]
+    if (!groups?.['maybeNumber'] || !NUMBER.test(secret)) yield [start, start + secret.length]
   }
 }
 
-function readBareValue(text: string, start: number): string {
-  const word = readAt(BARE_VALUE, text, start)
-  if (word.endsWith(';') || !/= {0,8}$/.test(text.slice(Math.max(0, start - 9), start))) return word
-  const end = start + word.length
-  AFTER_SETTING.lastIndex = start
-  const mayBeLast = AFTER_SETTING.test(text) && !/["'`][).,:]?$/.test(word)
-  const words = readAt(WORDS_BEFORE_SETTING, text, end)
-  return word + (words || (mayBeLast ? readAt(LAST_WORDS, text, end) : '')).trimEnd()
+function* findLongSecrets(text: string): Generator<Span> {
+  for (const pattern of LONG_SECRETS)
+    for (const { 0: all, 1: lead, index } of text.matchAll(pattern))
+      yield [index + lead!.length, index + dropPunctuation(all.trimEnd()).length]
 }
 
 /** Returns the end of the text if the quote stays open. */
