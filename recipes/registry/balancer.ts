@@ -66,8 +66,8 @@ export const PICK_NAMES: Known<keyof PickOptions> = { key: true, exclude: true }
 export interface BalancerDependencies {
   readonly clock: Clock
   readonly random: Random
-  /** Called when an instance has responded to a call, or has refused its connection. */
-  readonly onCall?: PickListener['onCall']
+  /** Called when an instance has refused the connection of a call. */
+  readonly onRefused?: PickListener['onRefused']
 }
 
 /** Balances the requests that are sent through one view of a service. */
@@ -106,7 +106,7 @@ export class Balancer {
     this.#pickListener = {
       clock: deps.clock,
       responses: new ResponseHistory(),
-      onCall: deps.onCall ?? (() => {}),
+      onRefused: deps.onRefused ?? (() => {}),
       onTargetChange: (target) => {
         if (target.ejection.isEjected || this.#ejected.has(target)) this.#regroup(target)
       },

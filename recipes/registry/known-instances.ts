@@ -23,7 +23,7 @@ export interface KnownInstance {
   readonly listing: 'registered' | 'missing' | 'vanished' | 'deleted'
   /** The result of its latest probe, or `taken` if another process has registered its address. */
   readonly presence: 'unknown' | 'listening' | 'foreign' | 'failed' | 'taken'
-  /** Whether its port has refused a call or a probe, and it has shown no sign of life since. */
+  /** Whether its port has refused a call or a probe, and it has not renewed its lease since. */
   readonly hasRefused?: boolean
 }
 

@@ -14,8 +14,8 @@ export interface PickListener {
   readonly responses: ResponseHistory
   /** Called when the target may have been ejected or readmitted. */
   onTargetChange(target: BalancerTarget): void
-  /** Called when an instance has responded to a call, or has refused its connection. */
-  onCall(instance: Instance, hasRefused: boolean): void
+  /** Called when an instance has refused the connection of a call. */
+  onRefused(instance: Instance): void
   /** Whether another instance may be ejected, according to the option `shareMax`. */
   canEject(): boolean
 }
@@ -86,7 +86,7 @@ export class PickedInstance implements Disposable {
     if (hasFailed) ejection.recordFailure(this.#epoch, nowMs, canEject)
     else ejection.recordSuccess(this.#epoch, nowMs)
     this.#listener.onTargetChange(this.#target)
-    if (!hasFailed || isRefusal(error)) this.#listener.onCall(this.instance, hasFailed)
+    if (hasFailed && isRefusal(error)) this.#listener.onRefused(this.instance)
   }
 
   /**

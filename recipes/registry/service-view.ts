@@ -137,8 +137,8 @@ export class ServiceView {
     const hasInvalidListener = () => this.events.has('invalid')
     this.#invalid = createFailureReporter(client, `An instance of '${name}'`, hasInvalidListener)
     const { clock, random } = client
-    const onCall = (one: Instance, hasRefused: boolean) => this.checks.recordCall(one, hasRefused)
-    this.balancer = new Balancer({ clock, random, onCall }, `the service '${name}'`, options)
+    const onRefused = (instance: Instance) => this.checks.recordRefusal(instance)
+    this.balancer = new Balancer({ clock, random, onRefused }, `the service '${name}'`, options)
     this.#cache = this.#openCache()
     this.checks = new InstanceChecks(shared, this.knownInstances, {
       name,

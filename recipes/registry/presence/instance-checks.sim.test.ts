@@ -91,12 +91,12 @@ test('in an outage, a vanished instance that connects comes before a registered 
   expect(list(service)).toBe('a')
 })
 
-test('an instance that would get no requests is not probed', async () => {
+test('an instance that would get no requests is probed only once', async () => {
   const [a, b] = [await register('a'), await register('b')]
   for (const id of ['c', 'd']) await register(id)
   const { service } = await open({ protectThreshold: 0.5 })
   await loseLeases(a)
-  expect([list(service), dialled]).toEqual(['b,c,d', []])
+  expect([list(service), dialled]).toEqual(['b,c,d', ['a']])
   await loseLeases(b)
   expect([list(service), new Set(dialled)]).toEqual(['a,b,c,d', new Set(['a', 'b'])])
   sim.heal()
@@ -139,18 +139,29 @@ test.each([
 const REFUSED = new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } })
 
 test.each([
-  [[REFUSED], [], ''],
-  [[], [REFUSED], ''],
-  [[REFUSED, undefined], [], 'a'],
-])("calls with %j before it vanishes and %j after it leave '%s'", async (before, after, left) => {
+  ['just before', ''],
+  ['after', ''],
+  ['long before', 'a'],
+])("a call that is refused %s it vanishes leaves '%s'", async (when, left) => {
   const a = await register('a')
   const { service } = await open()
-  for (const error of before) service.pick().done(error)
+  if (when !== 'after') service.pick().done(REFUSED)
+  if (when === 'long before') await sim.run(8_000)
   expect(list(service)).toBe('a')
   await loseLeases(a)
-  for (const error of after) service.pick().done(error)
+  if (when === 'after') service.pick().done(REFUSED)
   await sim.run(5_000)
   expect(list(service)).toBe(left)
+})
+
+test('an instance that dies beside another one does not return as the last resort', async () => {
+  const [a, b] = [await register('a'), await register('b')]
+  const { service } = await open()
+  results.a = 'refused'
+  await loseLeases(a)
+  results.a = 'listening'
+  await loseLeases(b)
+  expect(list(service)).toBe('b')
 })
 
 test('failed calls eject instances, but leave them listed', async () => {

@@ -4,9 +4,10 @@
  * | instance | check |
  * | --- | --- |
  * | is missing | whether its lease lives |
+ * | has just vanished, and speaks HTTP | one probe, while its port is still free |
  * | is not registered, and gets requests, or would if it connected | probes; only one unless it speaks HTTP |
  * | is registered, but the store cannot be reached | probes, of which only a refusal counts |
- * | is registered, but has refused a probe | its lease: renewals show that its process is alive after all |
+ * | is registered, but has refused a probe or a call | its lease: renewals show that its process is alive after all |
  * | is registered, but another service has registered its address | the same |
  * | is needed although it is in doubt | also the addresses that others have registered |
  */
@@ -76,11 +77,11 @@ export class InstanceChecks {
     )
   }
 
-  /** Records that an instance has responded to a call, or has refused its connection. */
-  recordCall(instance: Instance, hasRefused: boolean): void {
+  /** Records that an instance has refused the connection of a call. */
+  recordRefusal(instance: Instance): void {
     const known = this.#known.find(instance.id)
-    if (known === undefined || (known.hasRefused ?? false) === hasRefused) return
-    if (hasSameAddress(known.instance, instance)) this.#observe(instance.id, { hasRefused })
+    if (known && !known.hasRefused && hasSameAddress(known.instance, instance))
+      this.#observe(instance.id, { hasRefused: true })
   }
 
   close(): void {
@@ -123,9 +124,12 @@ export class InstanceChecks {
     if (listing !== 'registered') {
       // Other servers can take empty connections for an attack. MySQL blocks the machine that opens them.
       if (isNeeded && (speaksHttp(known) || presence === 'unknown')) checks.push(this.#probe)
+      else if (listing === 'vanished' && presence === 'unknown' && speaksHttp(known))
+        checks.push(this.#probeOnce)
     } else if (presence === 'failed' || presence === 'taken') checks.push(this.#awaitRenewal)
     else if (this.#outageIds?.has(instance.id) && isWorthProbing(known))
       checks.push(this.#probeStored)
+    if (known.hasRefused && known.lease !== 0n) checks.push(this.#forgetRefusal)
     return checks
   }
 
@@ -151,6 +155,20 @@ export class InstanceChecks {
     })
   }
 
+  /** A check of its own, so that a probe beyond the limit is tried again when it is needed. */
+  #probeOnce(known: KnownInstance): Stop {
+    return this.#probe(known)
+  }
+
+  #forgetRefusal({ instance, lease }: KnownInstance): Stop {
+    const controller = new AbortController()
+    const renewal = () => waitForRenewal(this.#shared.client, lease, controller.signal)
+    void renewal()
+      .then(renewal)
+      .then(() => controller.signal.aborted || this.#observe(instance.id, { hasRefused: false }))
+    return () => controller.abort()
+  }
+
   #probeStored({ instance }: KnownInstance): Stop {
     return this.#shared.probe(instance, (result) => {
       if (result === 'refused') this.#observe(instance.id, { presence: 'failed', hasRefused: true })
@@ -163,8 +181,7 @@ export class InstanceChecks {
     const controller = new AbortController()
     const renewal = waitForRenewal(client, lease, controller.signal).then(async () => {
       if (presence === 'failed') await waitForRenewal(client, lease, controller.signal)
-      if (!controller.signal.aborted)
-        this.#observe(instance.id, { presence: 'unknown', hasRefused: false })
+      if (!controller.signal.aborted) this.#observe(instance.id, { presence: 'unknown' })
     })
     if (presence === 'taken') {
       const wait: Promise<unknown> = waitAtMost(client, renewal, RETURN_MS).then(() =>

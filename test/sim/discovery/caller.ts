@@ -46,11 +46,11 @@ export class Caller {
   readonly #leftUnseen = new Set<Listener>()
   /** The listings at the last check. */
   #before: Listings = new Map()
-  /** The instances that it has started to probe since the last check. */
+  /** The instances that it has started to probe again since the last check. */
   readonly #probed = new Set<string>()
   /** The registered instances that it could pick before an outage. */
   readonly #lastList = new Set<string>()
-  /** The instances that have refused a probe or a call, and answered no call since. */
+  /** The instances that have refused a probe or a call. They have ended. */
   readonly #refused = new Set<string>()
   readonly #returned = new Set<string>()
   /** The views that broke a rule at the last check. */
@@ -74,8 +74,8 @@ export class Caller {
     registry.checks.dial = network.createDial(name, this.process.clock, (id, found) => {
       const history = this.#histories.get(id)
       if (history !== undefined) history.isProbing = found === undefined
-      if (found === undefined) this.#probed.add(id)
-      else history?.probes.push(typeof found === 'object')
+      if (found !== undefined) history?.probes.push(typeof found === 'object')
+      else if (history?.probes.length) this.#probed.add(id)
       if (found === 'refused') this.#refused.add(id)
     })
     const options = threshold > 0 ? { protectThreshold: threshold } : {}
@@ -194,7 +194,6 @@ export class Caller {
       const isAnswered = typeof found === 'object' && found.state === 'serving'
       const code = found === 'refused' ? 'ECONNREFUSED' : 'ETIMEDOUT'
       if (found === 'refused') this.#refused.add(picked.instance.id)
-      else if (isAnswered) this.#refused.delete(picked.instance.id)
       picked.done(isAnswered ? undefined : { code })
     }
   }

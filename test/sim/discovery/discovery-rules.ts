@@ -8,7 +8,7 @@
  * | D2 | During an outage, calls go to the last list. |
  * | D3 | A vanished instance that connects gets calls while at most the threshold's share is registered. |
  * | D4 | It gets none otherwise, if its address is taken, after a refused connection, or after a minute with another protocol. |
- * | D5 | An instance is probed only while it has left the registry and would get calls, or in an outage. |
+ * | D5 | An instance is probed once when it vanishes, while it would then get calls, or in an outage. |
  * | D6 | An instance with another protocol is probed only once. |
  * | D7 | An instance that has never been ready gets no calls, at any time. |
  * | D8 | A deleted instance gets no calls while another one is registered. |
