@@ -14,6 +14,7 @@ export const setTimeout = findReal(timers.setTimeout, 'setTimeout')
 export const clearTimeout = findReal(timers.clearTimeout, 'clearTimeout')
 export const setImmediate = findReal(timers.setImmediate, 'setImmediate')
 export const performance = findReal(globalThis.performance, 'performance')
+export const RealDate = findReal(globalThis.Date, 'Date')
 
 export function queueMicrotask(run: () => void): void {
   findReal(globalThis.queueMicrotask, 'queueMicrotask')(run)

@@ -2,6 +2,7 @@
 
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
+import { RealDate } from '../runtime/real-timers.js'
 
 /** The own certificate and protocol settings, and the authorities for the other side. */
 export interface TlsContext {
@@ -29,7 +30,8 @@ export function createVerifyingContext(
   const all = splitCertificates(ca ?? '').map(readAuthority)
   let last: (TlsContext & { readonly key: string }) | undefined
   const getCurrent = () => {
-    const nowMs = Date.now()
+    // OpenSSL uses the real clock too.
+    const nowMs = RealDate.now()
     const valid = all.filter(({ fromMs, toMs }) => fromMs <= nowMs && nowMs < toMs)
     const trusted = valid.length > 0 ? valid : all
     const key = trusted.map(({ index }) => index).join()

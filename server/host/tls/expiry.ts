@@ -63,11 +63,13 @@ export function readValidities({ cert = '', clientCa = '' }: CertificateTexts): 
   const chain = parseByExpiry(cert)
   const authorities = parseByExpiry(clientCa)
   const names = new Set(chain.map(({ x509 }) => x509.issuer))
+  const sent = new Set(chain.map(({ x509 }) => x509.subject))
   const issuers: DatedCertificate[] = []
   for (const name of names) {
     const newest = authorities.findLast(({ x509 }) => x509.subject === name)
     if (newest === undefined) continue
-    issuers.push(newest)
+    // The chain's own copy of an intermediate authority stands in for an expired one.
+    if (!sent.has(name) || newest.x509.issuer === name) issuers.push(newest)
     names.add(newest.x509.issuer)
   }
   return { own: chain[0], authority: sortByExpiry(issuers)[0] ?? authorities.at(-1) }
