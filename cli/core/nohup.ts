@@ -5,7 +5,7 @@
  * looks for the other traces of `nohup`, and starts its children through `nohup` again.
  */
 
-import { constants, existsSync, lstatSync, readFileSync, readlinkSync } from 'node:fs'
+import { constants, existsSync, fstatSync, lstatSync, readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { isatty } from 'node:tty'
 
@@ -46,7 +46,7 @@ function findTrace(): boolean {
     return (
       // GNU's `nohup` replaces a terminal's input with a file that is open only for writing.
       (lstatSync('/proc/self/fd/0').mode & constants.S_IRUSR) === 0 ||
-      basename(readlinkSync('/proc/self/fd/1')) === 'nohup.out' ||
+      hasLeftTerminal() ||
       // SIGHUP is the lowest bit of the signals that the parent ignores, and its children inherit.
       /^SigIgn:.*[13579bdf]$/m.test(readFileSync(`/proc/${process.ppid}/status`, 'latin1'))
     )
@@ -54,4 +54,14 @@ function findTrace(): boolean {
     // There is no /proc, or the parent is outside of this container.
     return false
   }
+}
+
+/**
+ * Whether the process has a terminal, but only files as its streams. A script's background job shows
+ * no more of `nohup`. If it has none, outlasting a hangup loses no work.
+ */
+function hasLeftTerminal(): boolean {
+  const terminal = readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1)!.split(' ')[4]
+  const isFile = (fd: number) => !isatty(fd) && !fstatSync(fd).isFIFO() && !fstatSync(fd).isSocket()
+  return terminal !== '0' && [0, 1, 2].every(isFile)
 }

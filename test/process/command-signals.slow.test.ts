@@ -213,6 +213,7 @@ describeWithTools({ ...LINUX, script: findTool('script', 'SCRIPT_BIN') }, 'signa
     ['lock, with no input', `nohup ${LOCK} ${SURVIVOR} </dev/null`],
     ['lock, from bash', `bash -c 'nohup "$@" & wait' - ${LOCK} ${SURVIVOR} ${quiet}`],
     ['lock, in a script', `nohup sh -c '"$@" & wait' - ${LOCK} ${SURVIVOR} ${quiet}`],
+    ['lock, from a script', `sh -c 'nohup "$@" >log 2>&1 & wait' - ${LOCK} ${SURVIVOR}`],
     ['lock, under npm start', `nohup npm start ${quiet}`],
     ['watch', `nohup ${CONCLAVE} watch --rev=1 "$NAME" -- ${SURVIVOR}`],
     ['register', `nohup ${CONCLAVE} register --service=a --port=$FREE_PORT -- ${SURVIVOR}`],
@@ -259,8 +260,8 @@ describeWithTools({ ...LINUX, script: findTool('script', 'SCRIPT_BIN') }, 'signa
     expect(await exited).toEqual([3, null])
   })
 
-  test('without nohup, a hangup reaches a command whose streams are redirected', async () => {
-    const command = await hangUp(`${LOCK} "$NODE" probe.cjs command </dev/null ${quiet}`)
+  test('without nohup, a hangup reaches a command whose output is redirected', async () => {
+    const command = await hangUp(`${LOCK} "$NODE" probe.cjs command ${quiet}`)
     await command.waitFor('SIGHUP')
     expect(await command.listSignals()).toContain('SIGHUP')
     command.exit()
