@@ -37,6 +37,7 @@ export class ServiceRecorder {
   /** The session of the last write. */
   #session: Session | undefined
   #writing: Promise<void> | undefined
+  #hasHadOwnName = false
   #isQueued = false
   #failures = 0
   #retry: Timer | undefined
@@ -59,6 +60,7 @@ export class ServiceRecorder {
   /** Stores the name of a registration, and withdraws it if the program closes that and runs on. */
   follow(registration: Registration): void {
     const { name } = registration.instance
+    this.#hasHadOwnName ||= name === this.#owner.service
     const change = (how: 'add' | 'delete') => () => {
       if (this.#owner.hasReached('draining')) return
       this.#addresses[how](name)
@@ -165,6 +167,9 @@ export class ServiceRecorder {
 
   /** One transaction, so that exactly one of the instances that close together is the last. */
   async #leave(signal: AbortSignal): Promise<void> {
+    // The service has had an address, even if the program has closed that registration first.
+    if (this.#hasHadOwnName && !this.#addresses.has(this.#owner.service))
+      for (const names of [this.#addresses, this.#changed]) names.add(this.#owner.service)
     await this.#storeChanges([], signal)
     const [key, { addresses, instances, closed }] = [this.#key, this.#keys]
     const isAbsent = (keys: Parameters<typeof compare>[0]) => compare(keys).createRevision('=', 0)

@@ -303,7 +303,7 @@ test('a user from `credentials` records its service, and one without the right w
     await sim.run(1_000)
     expect(await list()).toMatchObject([{ name: 'shop', workers: 1, unserved: [] }])
     await sim.settle(Promise.all([app.close(), other.close()]))
-    expect([await list(), sim.logged]).toEqual([[], []])
+    expect([await list(), sim.logged]).toMatchObject([[{ unserved: ['shop'] }], []])
   } finally {
     await sim.stop()
   }

@@ -88,8 +88,16 @@ export function* checkQuorum(survey: Survey): Iterable<Outcome> {
   const finding = { check, severity: 'error', subject: 'cluster' } as const
   const quorum = judgeQuorum(survey)
   const leaderless = survey.members.filter(({ hasLeader }) => hasLeader === false)
-  if (quorum === undefined)
-    yield { check, reason: 'No write could be sent. It needs a voting member and a login.' }
+  if (quorum === undefined && survey.members.some(({ status }) => status))
+    yield {
+      ...finding,
+      severity: 'warning',
+      problem: 'writes not tested',
+      detail: 'No write could be sent, so the cluster may be unable to commit one.',
+      remedy: 'Pass the endpoint of a voting member, and a user if the cluster has users.',
+    }
+  else if (quorum === undefined)
+    yield { check, reason: 'No write could be sent. It needs a member and a login.' }
   else if (quorum === 'no writes')
     yield {
       ...finding,
