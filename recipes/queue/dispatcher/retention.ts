@@ -48,7 +48,7 @@ export class Retention {
     this.request()
   }
 
-  /** Applies the rule soon, if there is one. A cancellation ends an item without a report. */
+  /** Applies the rule soon, if there is one. */
   request(): void {
     const rule = this.#rule
     if (rule === undefined) return

@@ -306,3 +306,20 @@ test.each(['büro/📬', 'a/v2/held'])(
     }
   },
 )
+
+test('keep also bounds the items that end after their worker has crashed', async () => {
+  const options = { keep: { done: { count: 1 } } }
+  const [survivor, victim] = [sim.createUser('a', options), sim.createUser('b', options)]
+  const hang = () => new Promise<void>(() => {})
+  await sim.settle(survivor.queue.enqueue('own'))
+  survivor.queue.consume(hang)
+  await sim.run(1_000)
+  const ids = ['x', 'y', 'z']
+  for (const id of ids) await sim.settle(survivor.queue.enqueue(id, { id }))
+  victim.queue.consume(hang, { concurrency: 3 })
+  await sim.run(1_000)
+  sim.kill(victim.worker)
+  for (const id of ids) await sim.settle(survivor.queue.cancel(id))
+  await sim.run(30_000)
+  expect((await sim.keys()).filter((key) => key.includes('/done/'))).toHaveLength(1)
+})
