@@ -6,8 +6,13 @@
  * connections without a running request are closed when they have been quiet for a moment.
  */
 
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Http2Session, Http2Stream } from 'node:http2'
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import {
+  constants,
+  type Http2ServerResponse,
+  type Http2Session,
+  type Http2Stream,
+} from 'node:http2'
 import { Server, Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import type { Clock } from '../../../client/index.js'
@@ -23,9 +28,16 @@ const CHECK_INTERVAL_MS = 50
 /** Connections that are checked in one turn of the event loop. */
 const SLICE_CONNECTIONS = 100
 
+/** A request over HTTP/2. It has a `response` only in Node's compatibility API. */
+interface Exchange {
+  headers?: IncomingHttpHeaders
+  response?: Http2ServerResponse
+}
+
 interface Connection {
   socket: Socket
   session?: Http2Session
+  streams?: Map<Http2Stream, Exchange>
   /** The last response, until it has been sent. */
   response?: ServerResponse | undefined
   /** Bytes in both directions at the last check, and when to close if there are no more. */
@@ -61,12 +73,19 @@ export class ServerConnections {
       this.#add(socket).socket = socket
     })
     this.#listen('session', (session: Http2Session) => this.#addSession(session))
-    this.#listen('stream', ({ session }: Http2Stream) => session && this.#addSession(session))
+    this.#listen('stream', (stream: Http2Stream, headers: IncomingHttpHeaders) =>
+      this.#addStream(stream, { headers }),
+    )
     // On an HTTP/2 server, the first listener for requests would turn on the compatibility API.
     if (!('updateSettings' in server) || server.listenerCount('request') > 0)
-      this.#listen('request', (request: IncomingMessage, response: ServerResponse) => {
-        if (request.httpVersionMajor === 1) this.#addResponse(request.socket, response)
-      })
+      this.#listen(
+        'request',
+        (request: IncomingMessage, response: ServerResponse | Http2ServerResponse) => {
+          if (request.httpVersionMajor === 1)
+            this.#addResponse(request.socket, response as ServerResponse)
+          else if ('stream' in response) this.#addStream(response.stream, { response })
+        },
+      )
   }
 
   /**
@@ -93,6 +112,7 @@ export class ServerConnections {
         this.#recordActivity(connection)
         if (isStopped) session?.close()
         const isDue = isStopped && nowMs >= Math.min(connection.closesAtMs, deadlineMs)
+        if (isDue && isIdle() !== false) cancelEventStreams(connection)
         if (isDue && !this.#isInUse(connection, isIdle())) socket.destroy()
         if (++count % SLICE_CONNECTIONS === 0) await nextTurn(this.#clock)
       }
@@ -116,7 +136,7 @@ export class ServerConnections {
     if (isIdle === false) return true
     if (session !== undefined) return !session.destroyed || socket.writableLength > 0
     const response = findResponse(connection)
-    if (response !== undefined) return !isEventStream(response)
+    if (response !== undefined) return !servesEvents(response)
     // In another protocol than HTTP, a quiet client may be waiting for its response.
     const isHttp = 'setTimeout' in this.#server
     return !isHttp && isIdle === undefined && socket.bytesRead > 0
@@ -152,11 +172,21 @@ export class ServerConnections {
     return connection
   }
 
-  #addSession(session: Http2Session): void {
+  #addSession(session: Http2Session): Connection | undefined {
     const connection = session.destroyed
       ? undefined
       : this.#connections.get(identify(session.socket))
     if (connection !== undefined) connection.session = session
+    return connection
+  }
+
+  #addStream(stream: Http2Stream, exchange: Exchange): void {
+    const connection = stream.session && this.#addSession(stream.session)
+    if (connection === undefined) return
+    connection.streams ??= new Map()
+    const { streams } = connection
+    if (!streams.has(stream)) stream.once('close', () => streams.delete(stream))
+    streams.set(stream, { ...streams.get(stream), ...exchange })
   }
 
   #addResponse(socket: Socket, response: ServerResponse): void {
@@ -203,10 +233,31 @@ function refuseKeepAlive(response: ServerResponse | undefined): void {
   if (response?.headersSent === false) response.setHeader('Connection', 'close')
 }
 
-/** Whether a response serves an `EventSource`, which never ends and reconnects by itself. */
-function isEventStream(response: ServerResponse): boolean {
+function servesEvents(response: ServerResponse): boolean {
   const { method, headers } = response.req
-  const types = [headers.accept, response.getHeader('content-type')]
-  const isStream = types.some((type) => String(type).startsWith('text/event-stream'))
-  return isStream && method === 'GET' && response.headersSent
+  // Node keeps the headers of `writeHead` only as the text that it sends.
+  const sent = /^content-type:(.*)/im.exec(String(readProperty(response, '_header')))?.[1]
+  const type = sent ?? response.getHeader('content-type')
+  return isEventStream(method, type, response.headersSent && headers.accept)
+}
+
+/** The other streams of the session go on. */
+function cancelEventStreams({ streams }: Connection): void {
+  for (const [stream, { headers, response }] of streams ?? []) {
+    const sent = Object.entries(stream.sentHeaders ?? {})
+    const type =
+      sent.find(([name]) => name.toLowerCase() === 'content-type')?.[1] ??
+      response?.getHeader('content-type')
+    if (isEventStream(headers?.[':method'], type, sent.length > 0 && headers?.accept))
+      stream.close(constants.NGHTTP2_CANCEL)
+  }
+}
+
+/**
+ * Whether a response serves an `EventSource`, which never ends and reconnects by itself.
+ *
+ * @param types its content type and, once it has begun, the type that its request accepts.
+ */
+function isEventStream(method: unknown, ...types: unknown[]): boolean {
+  return method === 'GET' && types.some((type) => /^\s*text\/event-stream/i.test(String(type)))
 }
