@@ -97,40 +97,22 @@ test.each([
   expect((await sim.settle(sim.createInstance('b').app.queue('q').receive())).attempt).toBe(1)
 })
 
-test('a call that closing ends fails only afterwards, unless closing waits for its caller', async () => {
+test('calls that wait for others fail with closed, and so does a new lock in a callback', async () => {
   const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
   await sim.settle(b.app.lock('x'))
   await sim.settle(b.app.semaphore('x', { limit: 1 }).acquire())
   await sim.settle(new Promise((started) => void b.app.once('x', () => new Promise(started))))
-  const events: string[] = []
-  const record = (call: Promise<unknown>) =>
-    call.catch(({ code }) => events.push(`${code} with ${sim.logged.length} lines`))
   const wait = { waitMs: 900_000 }
-  for (const call of [
+  const codes = [
     a.app.lock('x', wait),
     a.app.lockAll(['w', 'x'], () => {}, wait),
     a.app.once('x', () => {}),
     a.app.semaphore('x', { limit: 1 }).acquire(),
     a.app.queue('q').run(1),
     a.app.queue('other').receive(),
-  ])
-    void call.catch(({ code }) => events.push(`${code}, coordinator refuses: ${refuses(a.app)}`))
-  void record(a.app.lock('y', () => a.sleep(1_000).then(() => a.app.lock('z'))))
+    a.app.lock('y', () => a.sleep(1_000).then(() => a.app.lock('z'))),
+  ].map((call) => call.catch(({ code }) => code))
   await sim.run(500)
   expect(await sim.time(a.app.close())).toBeLessThan(2_000)
-  await sim.run(10)
-  expect(events.sort()).toEqual([
-    'closed with 0 lines',
-    ...Array(6).fill('closed, coordinator refuses: true'),
-  ])
+  expect([await sim.settle(Promise.all(codes)), sim.logged]).toEqual([Array(7).fill('closed'), []])
 })
-
-/** Whether closing has ended. */
-function refuses(app: Coordinator): boolean {
-  try {
-    app.topic('t')
-    return false
-  } catch {
-    return true
-  }
-}

@@ -50,6 +50,11 @@ export class OwnServers {
     this.#owner.add({ drain })
   }
 
+  /** Stops a server whose registration has come after the start of closing. */
+  refuse({ server }: RegisterOptions): void {
+    if (server !== undefined && !this.#registered.has(server)) server.close(() => {})
+  }
+
   /** Asks clients to leave. The servers still take requests. */
   #startClosing(): void {
     const isIdle = () => (this.#busyCount === undefined ? undefined : this.#busyCount === 0)

@@ -2,7 +2,7 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import type { Callback, CallbackOwner } from './callbacks/callback.js'
-import { exemptListener, listCallersOf } from './callbacks/context.js'
+import { isCalledBack } from './callbacks/context.js'
 import { Holds } from './callbacks/holds.js'
 import { RunningWork } from './callbacks/running-work.js'
 import { hasCode } from './errors.js'
@@ -134,14 +134,15 @@ export class Owner implements CallbackOwner {
   }
 
   /**
-   * Rejects with the error of a call. If closing has caused it, it does so only after closing: an
-   * uncaught error would print its stack, and end the process before the leases are revoked.
+   * Rejects with the error of a call. If a signal's closing has caused it, it does so only after
+   * closing: an uncaught error would end the process, and cut the work that still runs. The requests
+   * have ended by then, and callbacks and listeners get their errors at once.
    */
   readonly rethrow = async (error: unknown): Promise<never> => {
     const isClosedError = hasCode(error, 'closed') && this.hasReached('draining')
     const isFromClosing = this.hasReached(isClosedError ? 'settling' : 'aborting')
-    if (isFromClosing && this.phase !== 'closed' && listCallersOf(this).length === 0)
-      await exemptListener(new Promise<void>((end) => this.add({ end })))
+    if (isFromClosing && this.isClosingOnSignal && this.phase !== 'closed' && !isCalledBack(this))
+      await new Promise<void>((end) => this.add({ end }))
     throw isClosedError ? this.createClosedError() : error
   }
 
@@ -163,8 +164,9 @@ export class Owner implements CallbackOwner {
     throw this.createClosedError()
   }
 
-  createClosedError(): ConclaveError {
+  /** @param outcomeUnknown whether closing has interrupted a write. */
+  createClosedError(outcomeUnknown = false): ConclaveError {
     const message = `The coordinator of '${this.service}' is closed. Create a new one.`
-    return new ConclaveError('closed', message)
+    return new ConclaveError('closed', message, { outcomeUnknown })
   }
 }

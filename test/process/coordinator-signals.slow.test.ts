@@ -63,7 +63,9 @@ test.each([
     `await app.register({ port: 80 }); console.log('up')
     while (!app.closed) await new Promise((done) => setTimeout(done, 5))
     app.lead('l', () => console.log('led')); app.queue('q').consume(() => {})
-    await app.schedule('j', '@yearly', () => {})`,
+    await app.schedule('j', '@yearly', () => {})
+    await app.register({ name: 'late', server: createServer().listen(0, '127.0.0.1') })
+    await app.ready()`,
   ],
 ])('SIGTERM ends it cleanly %s', async (_, body) => {
   const { child, ended } = await start(body)

@@ -40,6 +40,20 @@ test('leaves the registry while it still serves, and a running request can take 
   expect([await response, keysWhenRefusing, app.client.closed]).toEqual(['charged', [], true])
 })
 
+test('the onClose hook of an earlier plugin can use the coordinator', async () => {
+  const { app, addReplica } = await startCluster()
+  const [fastify, lock] = [Fastify(), await app.lock('only-bot')]
+  fastify.addHook('onClose', () =>
+    app
+      .queue('audit')
+      .enqueue(1)
+      .then(() => lock.release()),
+  )
+  await fastify.register(fastifyConclave, { coordinator: app })
+  await fastify.close()
+  expect([await addReplica().queue('audit').length(), lock.signal.aborted]).toEqual([1, false])
+})
+
 test('closes a server that never listened', async () => {
   const fastify = Fastify()
   await fastify.register(fastifyConclave, { service: 'orders' })

@@ -34,7 +34,8 @@ export type FastifyConclaveOptions = (
 
 /**
  * Adds `fastify.conclave`, and registers the server when it listens. `fastify.close()` leaves the
- * registry and drains jobs first, then closes the server, and then the coordinator.
+ * registry and drains jobs first, then closes the server and runs its hooks, and then closes the
+ * coordinator.
  *
  * @throws {ConclaveError} `invalid-argument`.
  */
@@ -50,13 +51,14 @@ export async function fastifyConclave(
   fastify.decorate('conclave', app)
   const closeServer = () => fastify.close().catch((error) => app.client.log.error(messageOf(error)))
   const stopListening = handlesSignals ? closeOnSignals(closeServer) : undefined
-  drainBeforeClose(fastify, app, stopListening)
+  closeAround(fastify, app, stopListening)
   app.trackServer(fastify.server)
 
   fastify.addHook('onListen', async () => {
     if (register !== false) void registerServer(app, registration)
   })
-  fastify.addHook('onClose', () => app.close())
+  // The hooks of earlier plugins run later. They may close what callbacks use, or use the coordinator.
+  fastify.addHook('onClose', () => (app.closed ? app.waitForCallbacks() : app.close()))
 }
 Object.assign(fastifyConclave, {
   // The decoration is for the caller's context, not for a new one.
@@ -80,7 +82,7 @@ function getCoordinator(
 }
 
 /** No hook is early enough: Fastify already answers 503 when it calls `preClose`. */
-function drainBeforeClose(fastify: FastifyInstance, app: Coordinator, onClosed?: () => void): void {
+function closeAround(fastify: FastifyInstance, app: Coordinator, onClosed?: () => void): void {
   let root = fastify
   while (Object.getPrototypeOf(root)?.close !== undefined) root = Object.getPrototypeOf(root)
   const close = root.close.bind(root)
@@ -88,6 +90,7 @@ function drainBeforeClose(fastify: FastifyInstance, app: Coordinator, onClosed?:
     const closed = app
       .drain()
       .then(() => close())
+      .finally(() => app.close())
       .finally(onClosed)
     if (callback === undefined) return closed
     closed.then(() => callback(), callback)

@@ -55,6 +55,7 @@ export class Lifecycle {
   readonly #registry: SchedulerRegistry
   readonly #consumers: ConsumerRegistry
   readonly #objects: ProvidedObjects
+  readonly #shutDownBy = new Set<unknown>()
   #jobs: ScheduledJob[] = []
   #initialized: Promise<void> | undefined
   #started: Promise<void> | undefined
@@ -86,14 +87,26 @@ export class Lifecycle {
     return this.#started
   }
 
-  /** Runs before the hooks of other modules. Requests can still take locks afterwards. */
+  /** Runs before the hooks of other modules. They and requests can still take locks afterwards. */
   async onModuleDestroy(): Promise<void> {
     for (const job of this.#jobs) job.close()
     await this.#app.drain()
   }
 
-  /** Runs when the HTTP server has closed. */
-  async onApplicationShutdown(): Promise<void> {
+  onApplicationShutdown(): Promise<void> {
+    return this.shutDown(Lifecycle)
+  }
+
+  /**
+   * Called by two modules when the HTTP server has closed: before the hooks of all others, which may
+   * close what callbacks use, and after them. Which one is first depends on the version of NestJS.
+   */
+  async shutDown(caller: unknown): Promise<void> {
+    this.#shutDownBy.add(caller)
+    await (this.#shutDownBy.size === 1 ? this.#app.waitForCallbacks() : this.#close())
+  }
+
+  async #close(): Promise<void> {
     await this.#app.close()
     this.#objects.close()
   }
@@ -104,7 +117,7 @@ export class Lifecycle {
       await step()
     } catch (error) {
       await this.onModuleDestroy()
-      await this.onApplicationShutdown()
+      await this.#close()
       throw error
     }
   }
@@ -123,11 +136,6 @@ export class Lifecycle {
   }
 
   async #start(): Promise<void> {
-    // NestJS does not export its version. This class is new in 11.
-    if (!('IntrinsicException' in nest))
-      logger.warn(
-        'conclave/nestjs needs NestJS 11 or newer. NestJS 10 and older destroy providers while their jobs and leaders still run. Upgrade NestJS.',
-      )
     const leaders = findMethods(this.#modules, 'conclave:leader', logger)
     this.#objects.observeScopedFactories()
     if (withoutCluster.has(this.#app))

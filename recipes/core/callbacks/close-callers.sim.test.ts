@@ -185,13 +185,3 @@ test('a framework can use locks in its shutdown although a leader never returns'
   }
   expect(await sim.settle(shutDown())).toBe('locked')
 })
-
-test('a handler that declares a job while its coordinator closes is refused at once', async () => {
-  const { app } = sim.createInstance('a')
-  const refused = app.lock('x', () => {
-    void app.close()
-    return app.schedule('x', '@daily', () => {}).catch(({ code }) => code)
-  })
-  expect(await sim.time(refused)).toBeLessThan(1_000)
-  expect(await refused).toBe('closed')
-})

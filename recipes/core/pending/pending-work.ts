@@ -81,7 +81,7 @@ export class PendingWork {
   /** Calls a listener, and tracks the promise that it returns. */
   runListener(listener: () => unknown): Promise<unknown> | undefined {
     const running = callListener(listener)
-    return running && this.#add('listener', running.promise, running.isExempt)
+    return running && this.#add('listener', running, undefined)
   }
 
   /** Stops a recipe, and gives {@link finish} what is left of `drainMs` milliseconds. */

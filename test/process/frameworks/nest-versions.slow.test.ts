@@ -26,18 +26,13 @@ async function runApplications(major: number, ...kinds: string[]): Promise<unkno
 }
 
 describeWithTools({ NESTJS_DIR }, 'NestJS', () => {
-  test.each([11, 12])(
-    '%i: each kind of application registers, and closes in order',
+  test.each([10, 11, 12])(
+    '%i: each kind of application registers, uses the coordinator in each hook, and closes in order',
     async (major) => {
-      const right = { port: 7000, events: ['resigned', 'destroyed'], warnings: [] }
+      const events = ['resigned', 'destroyed', 'finished', 'disconnected']
+      const right = { port: 7000, events, hooks: 4 * 5, warnings: [] }
       const expected = { standalone: right, microservice: right, hybrid: right }
       expect(await runApplications(major, ...Object.keys(expected))).toEqual(expected)
     },
   )
-
-  test('10: an application starts with a warning', async () => {
-    expect(await runApplications(10, 'standalone')).toMatchObject({
-      standalone: { warnings: [expect.stringContaining('needs NestJS 11')] },
-    })
-  })
 })
