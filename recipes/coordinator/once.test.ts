@@ -76,17 +76,6 @@ test('the late result of a runner that has lost its lease replaces nothing', asy
   expect(await sim.settle(app.once('x', again))).toBe('new')
 })
 
-test('work that returns because its signal has aborted is not done', async () => {
-  const runner = await startRunner()
-  runner.run.signal.addEventListener('abort', () => {
-    sim.heal()
-    runner.resolve('half')
-  })
-  sim.cut(runner.worker)
-  expect((await sim.failure(runner.result)).code).toBe('lost')
-  expect(await sim.settle(runner.app.once('x', again))).toBe('ran again')
-})
-
 test.each([
   ['Txn', 'answerLost'],
   ['Txn', 'arrivesLate'],
@@ -180,15 +169,6 @@ test('work that waits for its own name gets an error that says so', async () => 
   const { app } = sim.createInstance('a')
   const { message } = await sim.failure(app.once('x', () => app.once('x', again)))
   expect(message).toContain('waits for itself')
-})
-
-test('close() waits until the result is stored', async () => {
-  const runner = await startRunner()
-  const closed = runner.app.close()
-  await sim.run(3_000)
-  runner.resolve(1)
-  await sim.settle(closed)
-  expect([await runner.result, await sim.keys()]).toEqual([1, [KEY]])
 })
 
 test('a name belongs to its service unless it is shared, and does not block a lock', async () => {

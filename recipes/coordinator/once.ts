@@ -5,7 +5,7 @@
  * Invariants:
  *
  * 1. Work starts only after the holder of the mutex has found no result.
- * 2. A result is stored only on the condition that its runner still holds the mutex.
+ * 2. A result is stored only on the condition that the key of its runner still stands.
  *
  * So no result replaces another, and no later holder starts the work while a result is stored.
  */
@@ -14,16 +14,19 @@ import { ConclaveError, type Keyspace, op, type WatchEvent } from '../../client/
 import {
   checkOptionNames,
   checkPositive,
+  getRunningClock,
   type Known,
   sleep,
   type TtlLeases,
 } from '../../client/internal.js'
+import type { Callback } from '../core/callbacks/callback.js'
 import { hasCode, isTransient } from '../core/errors.js'
 import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { onAbort } from '../core/retry/abort.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { retryUntilAborted, retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { withTimeLimit } from '../core/waiting/time-limit.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import { isCallerTimeout } from '../core/waiting/wait-timeout.js'
 import { findEnclosingLocks } from '../locks/enclosing-locks.js'
@@ -54,7 +57,10 @@ export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** What the work of `Coordinator.once` gets. `signal` aborts before another instance may take over. */
+/**
+ * What the work of `Coordinator.once` gets. `signal` aborts before another instance may take over. If
+ * the work has never read it, its return still counts after an outage or an abort at closing.
+ */
 export interface OnceRun extends Pick<Lock, 'signal' | 'fencingToken' | 'guard'> {}
 
 const ONCE_NAMES: Known<keyof OnceOptions> = {
@@ -67,6 +73,8 @@ const ONCE_NAMES: Known<keyof OnceOptions> = {
 
 /** Default wait of a call from its own work, which may be waiting for that call, in milliseconds. */
 const NESTED_WAIT_MS = 10_000
+/** How long a call waits for its write after a loss if the client has no time limit, in milliseconds. */
+const STORE_TIMEOUT_MS = 5_000
 /** Delay before a result is offered again to a store that is full, in milliseconds. */
 const NO_SPACE_RETRY_MS = 1_000
 
@@ -104,12 +112,27 @@ export class OnceCall {
     const lock = this.#owner.admit(found)
     lock.reportAs({ kind: 'once', name: this.#key })
     const callback = lock.retain({ owner: this.#owner, timeoutMs: this.#options.handlerTimeoutMs })
+    const returned = Promise.withResolvers<void>()
+    const finished = this.#runAsHolder(lock, callback, work, returned.resolve)
+    await Promise.race([finished, returned.promise])
+    return this.#limitAfterLoss(lock, finished)
+  }
+
+  /** Goes on after the call has failed, until the result is stored or the lease is gone. */
+  async #runAsHolder(
+    lock: Lock,
+    callback: Callback,
+    work: (run: OnceRun) => unknown,
+    onReturn: () => void,
+  ): Promise<unknown> {
     try {
       let record = await this.#readAsHolder(lock)
       if (record === undefined) {
-        const { signal, fencingToken } = lock
-        const run = { signal, fencingToken, guard: () => lock.guard() }
-        record = await this.#store(lock, encodeResult(lock, await callback.run(() => work(run))))
+        const value = await callback.run(() => work(createRun(lock)))
+        // Work that may have returned because its signal aborted is not done.
+        if (!callback.keepsWork) throw callback.stop!.error
+        onReturn()
+        record = await this.#store(lock, encodeResult(lock, value))
       }
       return decodeResult(this.#key, record)
     } catch (error) {
@@ -120,6 +143,13 @@ export class OnceCall {
       await releaseQuietly(lock)
       callback.end()
     }
+  }
+
+  /** Once the lock is lost, the caller waits for the write only as long as for one request. */
+  #limitAfterLoss(lock: Lock, storing: Promise<unknown>): Promise<unknown> {
+    const { clock, timeoutMs = STORE_TIMEOUT_MS } = this.#client
+    const fail = () => Promise.reject(this.#createDoubtError(lock.signal.reason))
+    return withTimeLimit({ clock: getRunningClock(clock) }, storing, timeoutMs, fail, lock.signal)
   }
 
   async #getRecordOrLock(): Promise<string | Lock> {
@@ -173,8 +203,9 @@ export class OnceCall {
   /** The put never runs, but refuses a user without the permission or the room for a result. */
   async #readAsHolder(lock: Lock): Promise<string | undefined> {
     const key = this.#key
-    const result = await this.#retryWhileHeld(lock, () =>
-      this.#client.txn().then(op.get(key)).else(op.put(key, '')).commit({ signal: lock.signal }),
+    const { signal } = lock
+    const result = await retryUntilAborted(this.#client, signal, () =>
+      this.#client.txn().then(op.get(key)).else(op.put(key, '')).commit({ signal }),
     )
     const stored = result.succeeded ? result.responses[0].kvs[0] : undefined
     if (stored !== undefined) return stored.text()
@@ -183,12 +214,18 @@ export class OnceCall {
     return undefined
   }
 
-  /** Returns the record that has been stored. Keeps the lock until then, since the work is done. */
+  /** Returns the record that has been stored. Keeps the key until then, since the work is done. */
   async #store(lock: Lock, full: string): Promise<string> {
+    const { ownership } = lock
+    const { renewalEnded } = ownership.session
     for (let record = full, hasWarned = false; ;) {
       try {
-        if (await this.#retryWhileHeld(lock, () => this.#put(lock, record))) return record
-        throw lock.ownership.createLostError('deleted')
+        const [put, isOver] = [() => this.#put(lock, record), () => renewalEnded.aborted]
+        const isStored = await retryUntilSettled(this.#client, isOver, put, renewalEnded)
+        if (isStored) return record
+        const lost = ownership.lose('deleted')
+        ownership.session.reportLoss(ownership.work, lost.reason)
+        throw isStored === undefined ? this.#createDoubtError(lost) : lost
       } catch (error) {
         if (hasCode(error, 'request-too-large') && record === full)
           record = encodeOmission(lock, "it exceeds the server's size limit")
@@ -198,7 +235,7 @@ export class OnceCall {
               `Could not store the result '${this.#key}' yet. ${error.message}`,
             )
           hasWarned = true
-          await sleep(this.#client.clock, NO_SPACE_RETRY_MS, lock.signal)
+          await sleep(this.#client.clock, NO_SPACE_RETRY_MS, renewalEnded)
         } else throw error
       }
     }
@@ -207,28 +244,23 @@ export class OnceCall {
   /** Returns whether the record is stored, by this request or by one whose response was lost. */
   async #put(lock: Lock, record: string): Promise<boolean> {
     const { keepMs = Number.POSITIVE_INFINITY } = this.#options
-    const [key, request] = [this.#key, { signal: lock.signal }]
+    const key = this.#key
     const put = (lease: bigint) =>
       this.#client
         .txn()
         .if(...lock.guard())
         .then(op.put(key, record, { lease }))
         .else(op.get(key))
-        .commit(request)
+        .commit()
     const result = await (Number.isFinite(keepMs)
-      ? this.#leases.write(key, keepMs, request, put)
+      ? this.#leases.write(key, keepMs, {}, put)
       : put(0n))
     return result.succeeded || result.responses[0].kvs[0]?.text() === record
   }
 
-  /** Sends nothing after a loss: work that has returned because its signal aborted is not done. */
-  async #retryWhileHeld<T>(lock: Lock, send: () => Promise<T>): Promise<T> {
-    const isLost = () => !lock.held
-    const result = isLost()
-      ? undefined
-      : await retryUntilSettled(this.#client, isLost, send, lock.signal)
-    if (result === undefined) throw lock.signal.reason
-    return result
+  #createDoubtError(cause: unknown): ConclaveError {
+    const text = `The work for '${this.#key}' has finished, but the cluster has not confirmed its result. While this process has its lease, it stores the result when the cluster is back. Call once() again to get it.`
+    return new ConclaveError('outcome-unknown', text, { cause, outcomeUnknown: true })
   }
 
   #rethrow(error: unknown): never {
@@ -236,6 +268,16 @@ export class OnceCall {
     if (!isTransient(error) || hasCode(error, 'busy') || hasCode(error, 'unavailable')) throw error
     const message = `Could not check whether '${this.#key}' has run. ${(error as Error).message}`
     throw new ConclaveError('unavailable', message, { cause: error, timeoutReason: 'unavailable' })
+  }
+}
+
+function createRun(lock: Lock): OnceRun {
+  return {
+    get signal() {
+      return lock.signal
+    },
+    fencingToken: lock.fencingToken,
+    guard: () => lock.guard(),
   }
 }
 

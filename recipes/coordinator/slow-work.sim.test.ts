@@ -83,7 +83,7 @@ test.each([
   const queue = a.app.queue('q')
   const ends: (() => void)[] = []
   const attempts: number[] = []
-  const handle = ({ attempt }: QueueItem) =>
+  const handle = ({ attempt }: QueueItem, _signal: AbortSignal) =>
     ends.length < 2 ? new Promise<void>((end) => ends.push(end)) : void attempts.push(attempt)
   queue.consume(handle, { concurrency: 2 })
   await sim.settle(queue.enqueueMany([{ value: 1 }, { value: 2 }]))
@@ -227,7 +227,7 @@ describe('after an outage', () => {
     const queue = a.app.queue<string>('q', { attemptsMax: 1 })
     const ends = new Map<string, () => void>()
     const later: string[] = []
-    const handle = ({ value }: QueueItem<string>) =>
+    const handle = ({ value }: QueueItem<string>, _signal: AbortSignal) =>
       ends.size < 2 ? new Promise<void>((end) => ends.set(value, end)) : later.push(value)
     await sim.settle(queue.enqueueMany(['long', 'short', 'prefetched'].map((value) => ({ value }))))
     queue.consume(handle, { concurrency: 2, prefetch: 1 })
@@ -427,7 +427,7 @@ describe.each(['handlerTimeoutMs', 'drainMs'])('after %s', (limit) => {
     await sim.settle(queue.enqueueMany([1, 2].map((value) => ({ value, group: 'g' }))))
     const startsMs: number[] = []
     let lateAck: unknown
-    const handle = async (item: QueueItem<unknown>) => {
+    const handle = async (item: QueueItem<unknown>, _signal: AbortSignal) => {
       if (startsMs.push(sim.now) > 1) return
       await a.sleep(workMs)
       lateAck = await item.ack().catch(({ code }) => code)

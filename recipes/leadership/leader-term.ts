@@ -16,7 +16,7 @@ export class LeaderTerm {
    * Aborts when the leadership is lost (with a {@link LostError}) or, with `cancelled`, when the
    * selector stops or the callback throws.
    *
-   * After a loss, the next leader waits only 5 s, or `stopTimeoutMs`, for a callback that has read
+   * After a loss, the next leader waits only `stopTimeoutMs` for a callback that has read
    * this property.
    */
   declare readonly signal: AbortSignal

@@ -44,8 +44,8 @@ export class ConsumerRegistry {
           'already-exists',
           `${first.label} and ${label} both have @Consume('${name}'), so each would get only some of its items. Use one method, or a queue for each.`,
         )
-      const handler: ItemHandler<unknown> = (item, signal) =>
-        runForResult(call(item, signal), signal)
+      const handler: ItemHandler<unknown> = (item) =>
+        runForResult(method.getLength() === 1 ? call(item) : call(item, item.signal), item)
       const given = typeof options === 'function' ? options(instance as never) : options
       const consumer = labelErrors(label, () => app.queue(name).consume(handler, given))
       this.#started.set(encodeName(name), { label, consumer })

@@ -119,7 +119,10 @@ export function Lock(
         },
       }
     })
-    Object.defineProperty(locked, 'name', { value: method.name })
+    Object.defineProperties(locked, {
+      name: { value: method.name },
+      length: { value: method.length },
+    })
     // Routes, guards and schedules that other decorators have stored on the method.
     for (const one of Reflect.getOwnMetadataKeys(method))
       Reflect.defineMetadata(one, Reflect.getOwnMetadata(one, method), locked)

@@ -16,10 +16,12 @@ export interface FoundMethod<D> {
   readonly declaration: D
   readonly instance: object
   call(...args: unknown[]): unknown
+  /** Returns the `length` of the function that {@link call} would call now. */
+  getLength(): number
 }
 
 interface Candidate<D = Declaration>
-  extends Pick<FoundMethod<D>, 'declaration' | 'instance' | 'call'> {
+  extends Pick<FoundMethod<D>, 'declaration' | 'instance' | 'call' | 'getLength'> {
   label: string
   readonly givenName: Name | undefined
   readonly provider: Provider
@@ -62,7 +64,8 @@ function listCandidates<Key extends keyof Declarations>(
         }
         const givenName = typeof name === 'function' ? name(instance as never) : name
         const call = (...args: unknown[]) => Reflect.get(instance, method).apply(instance, args)
-        return [{ label, givenName, provider, declaration, instance, call }]
+        const getLength = () => Reflect.get(instance, method).length
+        return [{ label, givenName, provider, declaration, instance, call, getLength }]
       }),
     )
   })

@@ -16,24 +16,24 @@ export function untilAborted<T>(signal: AbortSignal): (source: Observable<T>) =>
 
 /**
  * Awaits a method's result, and consumes an Observable or a generator until the signal aborts. It
- * reads the signal only for these, since that tells a leader selector that the work obeys it.
+ * reads the signal only for these, since a callback that has read it may lose its work.
  */
-export async function runToEnd(
-  returned: unknown,
-  handle: { readonly signal: AbortSignal },
-): Promise<void> {
+export async function runToEnd(returned: unknown, handle: Handle): Promise<void> {
   const result = await returned
   if (isLazy(result)) await readLast(result, handle.signal)
 }
 
 /** Like {@link runToEnd}, but returns the last value, and rejects if the signal cuts the work short. */
-export async function runForResult(returned: unknown, signal: AbortSignal): Promise<unknown> {
+export async function runForResult(returned: unknown, handle: Handle): Promise<unknown> {
   const result = await returned
   if (!isLazy(result)) return result
-  const last = await readLast(result, signal)
-  signal.throwIfAborted()
+  const last = await readLast(result, handle.signal)
+  handle.signal.throwIfAborted()
   return last
 }
+
+/** An item, a run or a term. */
+export type Handle = { readonly signal: AbortSignal }
 
 type LazyResult = Observable<unknown> | AsyncGenerator | Generator
 

@@ -6,8 +6,8 @@ import type { ConsumeOptions, ConsumerEvents } from '../../queue/worker/consumer
 import { addDeclaration } from './decorators.js'
 
 /**
- * Calls the method with `(item, signal)` for the items of a queue, as `Queue.consume` does. Its
- * return value, or the last value of its Observable or generator, is the item's result. Invalid
+ * Calls the method with `(item, signal)` for the items of a queue, as `Queue.consume` does: a method
+ * with one parameter gets only the item. Its return value, or the last value of its Observable or generator, is the item's result. Invalid
  * options, and a second method for the same queue, fail the start of the application.
  *
  * @param queue the name, or a function of the provider that returns it.

@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals'
 import { Test } from '@nestjs/testing'
 import { NEVER, of } from 'rxjs'
 import { json } from '../../../client/index.js'
+import { waitFor } from '../../../test/support/processes/process-cluster.js'
 import type { Queue, QueueItem } from '../../index.js'
 import {
   createGate,
@@ -17,11 +18,13 @@ import {
   ConclaveModule,
   Consume,
   ConsumerRegistry,
+  Cron,
   currentLock,
   getQueueToken,
   InjectQueue,
   Lock,
   OnConsumerEvent,
+  SchedulerRegistry,
 } from './index.js'
 import { runForResult } from './lazy-results.js'
 
@@ -125,8 +128,37 @@ test('a replica with consumers: false only enqueues', async () => {
   expect(() => nest.get(ConsumerRegistry).get('mails')).toThrow('consumers: false')
 })
 
+test('the module takes a signal only for a method that wants it', async () => {
+  const { app, addReplica } = await startCluster()
+  const replica = addReplica({ closeTimeoutMs: 4_000 })
+  const aborted = createGate()
+  let runningCount = 0
+  const work = (_?: unknown) => {
+    runningCount++
+    return aborted.opened
+  }
+  const providers = [
+    createProvider('Plain', (_item) => work(), Consume('plain'), Lock('smtp')),
+    createProvider('Job', work, Cron('@manually', { name: 'job' })),
+    createProvider(
+      'Careful',
+      (_item, signal?: AbortSignal) => work(signal!.addEventListener('abort', aborted.open)),
+      Consume('careful'),
+    ),
+  ]
+  const nest = await startNest(replica, { providers })
+  const queues = [app.queue('plain'), app.queue('careful')]
+  const job = nest.get(SchedulerRegistry).getCronJob('job')
+  await Promise.all([job.trigger(), ...queues.map((queue) => queue.enqueue(1))])
+  await waitFor('the methods', async () => runningCount === 3)
+  await nest.close()
+  const cron = await app.schedule('reader', '@manually', () => {})
+  expect(await cron.history('job')).toMatchObject([{ outcome: 'success' }])
+  expect(await Promise.all(queues.map((queue) => queue.length()))).toEqual([0, 1])
+})
+
 test('an Observable that the signal cuts short does not count as done', async () => {
-  await expect(runForResult(NEVER, AbortSignal.abort('lost'))).rejects.toBe('lost')
+  await expect(runForResult(NEVER, { signal: AbortSignal.abort('lost') })).rejects.toBe('lost')
 })
 
 test('misuse fails the start, and the error says where', async () => {

@@ -14,7 +14,7 @@ import type { RunContext } from '../../cron/worker/run-context.js'
 import { type CronOptions, type CronTime, toSchedule, toTicks } from './cron-job.js'
 import { callContext, type Declarations } from './decorators.js'
 import type { FoundMethod } from './find-methods.js'
-import { runToEnd } from './lazy-results.js'
+import { type Handle, runToEnd } from './lazy-results.js'
 
 /** A `Date` that also has three conversions of Luxon's `DateTime`, which `@nestjs/schedule` returns. */
 export type TickDate = Date & { toJSDate(): Date; toISO(): string; toMillis(): number }
@@ -134,7 +134,7 @@ export class ScheduledJob {
 
   /** Calls the method here and now. Unlike {@link trigger}, it ignores other runs, and stores none. */
   fireOnTick(): Promise<void> {
-    return this.#call(new AbortController().signal)
+    return this.#call(new AbortController())
   }
 
   /** Stops the ticks on all replicas until {@link resume}, even across restarts. */
@@ -220,17 +220,17 @@ export class ScheduledJob {
       return run.log('The method was not called: the job was stopped when this tick was due.')
     this.#lastMs = run.scheduledMs
     try {
-      await callContext.run({ run }, () => this.#call(run.signal))
+      await callContext.run({ run }, () => this.#call(run))
     } catch (error) {
       this.#logger.error(error)
       throw error
     }
   }
 
-  async #call(signal: AbortSignal): Promise<void> {
+  async #call(handle: Handle): Promise<void> {
     this.#runningCount++
     try {
-      await runToEnd(this.#method.call(), { signal })
+      await runToEnd(this.#method.call(), handle)
     } finally {
       this.#runningCount--
     }

@@ -67,13 +67,14 @@ const EVENTS = {
   'a loss': (_, behavior) => ({ aborts: about(0), movesOn: [0, 5], call: afterLoss(behavior) }),
   'an outage of 15 s': (kind, behavior) => ({
     aborts: [5, 9],
-    movesOn:
-      stops(behavior) || (kind === 'leader' && behavior === 'hangs')
-        ? [15, 30]
-        : behavior === 'ignores'
+    movesOn: stops(behavior)
+      ? [15, 30]
+      : kind === 'leader' && behavior === 'hangs'
+        ? [30, 35]
+        : behavior === 'ignores' && kind !== 'item' && kind !== 'once'
           ? [39.9, 47]
           : NEVER,
-    call: afterLoss(behavior),
+    call: behavior === 'ignores' && kind === 'once' ? 'returned' : afterLoss(behavior),
   }),
   'a block of 25 s': (kind, behavior) => ({
     aborts: NEVER,

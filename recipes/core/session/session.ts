@@ -360,9 +360,6 @@ export class Session implements AsyncDisposable {
   /** @internal Marks the session as lost. Its lease drains if callbacks still run. */
   lose(reason: LossReason, cause?: ConclaveError): void {
     if (this.#lost !== undefined) return
-    if (reason === 'closed')
-      for (const { work, isWritingOutcome } of this.retained.list())
-        if (isWritingOutcome) this.reportLoss(work, 'unanswered')
     this.#lossCause = this.#renewal.findCause(reason)
     this.#lost = new LostError(
       `The session ${this.id.toString(16)}`,
@@ -406,7 +403,16 @@ export class Session implements AsyncDisposable {
     })
   }
 
+  /** After any other loss, the recipes report the outcomes that they could not store. */
+  #reportUnanswered(): void {
+    if (this.isQuiet || (this.#lost?.reason ?? 'closed') !== 'closed') return
+    const cause = this.#renewal.findCause('unanswered')!
+    for (const { work, isWritingOutcome } of this.retained.list())
+      if (isWritingOutcome) reportLoss(this.client, { ...work, ...cause, owner: this.owner })
+  }
+
   async #close(): Promise<void> {
+    this.#reportUnanswered()
     this.#renewal.stop()
     this.lose('closed')
     if (this.#lost?.reason === 'orphaned' || this.client.closed) return

@@ -3,14 +3,14 @@
  * a key with the lease of the node that executes the run.
  *
  * The transaction deletes the marker, writes the history and creates the runs that are chained to
- * this one. It is retried until the cluster responds or the session is lost. Until then, the marker
- * remains, so other nodes treat the run as active.
+ * this one. It is retried until the cluster responds or the session is lost; for a success, as long as
+ * the lease is renewed. Until then, the marker remains, so other nodes treat the run as active.
  */
 
 import { compare, type Op, op } from '../../../client/index.js'
 import { computeBackoffMs, sleep } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
-import { isOutcomeUnknown } from '../../core/errors.js'
+import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { markHidden } from '../../core/stored-secrets.js'
 import { isUnrecoverable } from '../../queue/errors.js'
 import { openRunCodec } from '../store/codecs.js'
@@ -68,7 +68,7 @@ function createReturnOp(key: string, { fencingToken }: Run, waiting: OpenRunReco
 /** Deletes the marker and applies the operations or, if the job was removed, deletes the run. */
 async function commitEnd(
   { client, keys, reports }: ClaimContext,
-  { session, open, fencingToken }: Run,
+  { session, open, fencingToken, keepsWork }: Run,
   createOps: () => Op[],
 ): Promise<'written' | 'removed' | 'lost'> {
   const marker = keys.marker(open, open.run)
@@ -77,7 +77,8 @@ async function commitEnd(
   // A job that was created after the claim only shares its name with the removed one.
   const hasJob = [job.exists(), job.createRevision('<', fencingToken)]
   let inDoubt = false
-  for (let retries = 0; session.alive; retries++) {
+  const ended = keepsWork ? session.renewalEnded : session.signal
+  for (let retries = 0; session.alive || !ended.aborted; retries++) {
     try {
       const end = await client
         .txn()
@@ -93,15 +94,16 @@ async function commitEnd(
       if (deletion.succeeded) return 'removed'
       // The marker is gone. If an earlier request had an unknown outcome, that request deleted it;
       // otherwise the run was lost.
-      if (session.isConfirmed || !session.alive) return inDoubt ? 'written' : 'lost'
-      // With `outageMsMax`, it may also have expired.
-      await session.waitUntilCertain()
-      continue
+      if (!inDoubt) return 'lost'
+      // Unless the lease still exists, the marker may also have expired.
+      if (!session.isConfirmed) await client.lease.timeToLive(session.id)
+      return 'written'
     } catch (error) {
+      if (hasCode(error, 'lease-not-found')) break
       if (isOutcomeUnknown(error)) inDoubt = true
       else reports.reportRetry(error, computeBackoffMs(COMMIT_BACKOFF, retries))
     }
-    await sleep(client.clock, computeBackoffMs(COMMIT_BACKOFF, retries), session.signal)
+    await sleep(client.clock, computeBackoffMs(COMMIT_BACKOFF, retries), ended)
   }
   return 'lost'
 }

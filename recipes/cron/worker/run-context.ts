@@ -30,9 +30,15 @@ export interface RunContext<Data = unknown> {
    *
    * If an operator deletes the key of the run, the signal aborts, and the run is recorded as
    * `lost`.
+   *
+   * If the handler has never read this, its return still counts after an outage or an abort at closing.
+   * A spread of this object reads it.
    */
   readonly signal: AbortSignal
-  /** Whether this node holds the run. Also checks the lease deadline. */
+  /**
+   * Whether this node holds the run. Also checks the lease deadline. A handler that has seen false is
+   * treated like one that has read its signal.
+   */
   readonly held: boolean
   /** Returns transaction conditions that hold only while this node holds the run. */
   guard(): Compare[]

@@ -4,7 +4,8 @@
  * A run ends when its handler has returned or is abandoned. Systems that check the fencing token
  * reject the requests of such a handler once a later run has started. A lost run ends after
  * {@link STOP_TIMEOUT_MS} at the latest, and another node records that. Its marker stays until the
- * handler returns or exceeds the job's `handlerTimeoutMs`, if the lease survives.
+ * handler returns or exceeds the job's `handlerTimeoutMs`, if the lease survives. A run whose handler
+ * keeps its work (callback.ts) is not lost with its session.
  */
 
 import { type Compare, compare, type Timer } from '../../../client/index.js'
@@ -97,6 +98,11 @@ export class Run {
     return !this.session.alive || this.#stop?.cause === 'lost'
   }
 
+  /** Whether the handler's normal return counts, whatever has stopped the run. */
+  get keepsWork(): boolean {
+    return this.#callback?.keepsWork ?? false
+  }
+
   /** Whether `Cron.cancel` has stopped it. That gives the handler unlimited time to stop. */
   get isCancelled(): boolean {
     return this.#stop?.cause === 'cancelled'
@@ -120,7 +126,7 @@ export class Run {
     callback.start(
       () => handler(context),
       ({ thrown }) => {
-        if (this.isLost) callback.end()
+        if (this.isLost && !callback.keepsWork) callback.end()
         this.#finish(thrown)
       },
     )
@@ -135,7 +141,8 @@ export class Run {
   /** Marks the run as lost: its marker was deleted, or the session was lost. */
   lose(reason: LossReason, cause?: unknown): void {
     if (this.#stop?.cause === 'lost') return
-    if (this.phase === 'claimed' || this.phase === 'running') this.reportLoss(reason)
+    if (this.phase === 'claimed') this.reportLoss(reason)
+    else if (this.phase === 'running') this.#callback!.onForfeit(() => this.reportLoss(reason))
     const finding = this.session.findLossCause(reason)
     this.stop('lost', new LostError(`Run ${this.#name}`, reason, cause, finding))
   }
@@ -163,7 +170,8 @@ export class Run {
   /** Describes the attempt, once the handler has returned or was abandoned. */
   createRecord(): RunRecord {
     const { job, lane, run, scheduledMs, cause, attempt } = this.open
-    const reason = this.isLost ? 'lost' : this.#stop && OUTCOMES[this.#stop.cause]
+    const stopped = this.isLost ? 'lost' : this.#stop && OUTCOMES[this.#stop.cause]
+    const reason = this.keepsWork ? undefined : stopped
     const thrown = this.#thrown ?? (reason === 'timeout' && this.#stop)
     const failure = thrown && recordFailure(thrown.error)
     const [log, progress] = [this.#log?.text, this.#progress?.value]
@@ -191,7 +199,9 @@ export class Run {
     if (this.#stop === undefined || cause === 'lost') this.#stop = { cause, error }
     if (cause !== 'lost' || this.phase === 'claimed') return
     const finish = () => this.#deps.calls.add(() => this.#finish())
-    this.#lossTimer = this.session.client.clock.after(STOP_TIMEOUT_MS, finish)
+    this.#callback!.onForfeit(() => {
+      this.#lossTimer = this.session.client.clock.after(STOP_TIMEOUT_MS, finish)
+    })
   }
 
   /** Does little, because thousands of handlers may return in one turn of the event loop. */
@@ -230,7 +240,10 @@ export class Run {
         return run.#callback!.signal
       },
       get held() {
-        return run.phase === 'running' && !run.isLost
+        if (run.phase !== 'running') return false
+        const { isLost } = run
+        if (isLost) run.#callback!.forfeit()
+        return !isLost
       },
       guard: () => this.#createGuard(),
       progress: (value) => this.#setProgress(job, value),

@@ -1,13 +1,14 @@
 /**
- * Runs a handler once. At its time limit, and when its consumer stops, the attempt ends even if the
- * handler ignores the signal. The item then stays claimed while the handler has time to stop.
+ * Runs a handler once. At its time limit the attempt ends, whatever the handler returns, and so it does
+ * when the consumer stops a handler that has taken its signal. The item then stays claimed while the
+ * handler has time to stop.
  */
 
 import { types } from 'node:util'
 import { Callback, type CallbackTerms, type Outcome } from '../../core/callbacks/callback.js'
 import { createStopError } from '../errors.js'
 import type { Delivery } from './demand.js'
-import type { ItemHandler } from './item.js'
+import type { ItemHandler, QueueItem } from './item.js'
 
 /** One call to a handler. */
 export class HandlerAttempt<T> {
@@ -33,8 +34,11 @@ export class HandlerAttempt<T> {
     })
     this.callback = new Callback(session, key, claim.work, {
       ...terms,
-      onStop: (cause, error) =>
-        (cause === 'timeout' || cause === 'closing') && this.#cutShort(error),
+      onStop: (cause, error) => {
+        if (this.#isDecoding) this.callback.forfeit()
+        if (cause === 'timeout' || cause === 'closing')
+          this.callback.onForfeit(() => this.#cutShort(error))
+      },
     })
     claim.callback = this.callback
   }
@@ -42,7 +46,10 @@ export class HandlerAttempt<T> {
   /** Calls the handler, after an async codec has decoded the value. */
   start(handler: ItemHandler<T>): void {
     const [{ item }, { callback }] = [this.delivery, this]
-    const call = () => handler(item, callback.signal)
+    const call = () =>
+      handler.length === 1
+        ? (handler as (item: QueueItem<T>) => unknown)(item)
+        : handler(item, callback.signal)
     callback.start(
       types.isPromise(item.value) ? () => this.#decode().then(call) : call,
       (outcome) => {
@@ -53,7 +60,7 @@ export class HandlerAttempt<T> {
   }
 
   /**
-   * Ends the attempt because the consumer closes. It does not count as failed.
+   * Aborts the handler because the consumer closes. The attempt does not count as failed.
    *
    * @param stopMs how long the handler has to stop, unless a coordinator closes.
    */
@@ -67,13 +74,13 @@ export class HandlerAttempt<T> {
   }
 
   async #decode(): Promise<void> {
-    const { signal } = this.callback
+    const { callback } = this
     this.#isDecoding = true
     await (this.delivery.item.value as Promise<unknown>).catch((error) => {
-      this.isValueRejected = !signal.aborted
+      this.isValueRejected = callback.stop === undefined
       throw error
     })
-    signal.throwIfAborted()
+    if (callback.stop !== undefined) throw callback.stop.error
     this.#isDecoding = false
   }
 

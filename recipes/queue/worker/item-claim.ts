@@ -7,6 +7,9 @@
  * finds the item gone while the worker still has its key, an earlier request was applied, because
  * while a worker lives, only it moves its items. Most acknowledgements go with claim-txn.ts instead.
  *
+ * If the session is lost, the worker's key stays for its running handlers. One that keeps its work
+ * (callback.ts) can therefore still acknowledge the item, although the claim has ended.
+ *
  * Others may rewrite the record: `cancel`, `upsert` and `result` do. The worker then follows the new
  * record, whichever way it wanted to settle the item.
  */
@@ -107,6 +110,8 @@ export class ItemClaim implements Hold {
   readonly #listener: ClaimListener
   readonly #value: Uint8Array | undefined
   readonly #claimedAtMs: number
+  /** As of the claim. A loss takes the attempt back from the record. */
+  readonly #attempts: number
   /** For an item without a handler. Created on first use, because it is expensive. */
   #controller: AbortController | undefined
   #abortError: ConclaveError | undefined
@@ -117,6 +122,7 @@ export class ItemClaim implements Hold {
   #settling: Promise<void> | undefined
   /** Whether the item is being acknowledged or made a dead letter, or that has happened. */
   #isEnding = false
+  #hasEnded = false
   #progress: ProgressWriter | undefined
 
   constructor(
@@ -136,6 +142,7 @@ export class ItemClaim implements Hold {
     this.#value = value
     this.#listener = listener
     this.#claimedAtMs = this.#client.clock.now()
+    this.#attempts = stored.record.attempts
   }
 
   get work(): Work {
@@ -186,17 +193,28 @@ export class ItemClaim implements Hold {
     return this.#state
   }
 
+  /** Answers the program. A handler that gets false may stop for that reason, as for its signal. */
+  askIfHeld(): boolean {
+    const isHeld = this.state === 'held' && !this.#isLeftToConsumer
+    if (!isHeld && this.#state !== 'settled' && this.callback?.isRunning) this.callback.forfeit()
+    return isHeld
+  }
+
   guard(): Compare[] {
     return [compare(this.#stored.key).createRevision('=', this.token), this.membership.guard]
   }
 
   /** Marks the item as lost, unless it has been settled. */
   lose(reason: LossReason, cause?: unknown): void {
-    if (this.#state !== 'held') return
+    if (this.#state !== 'held' || this.#isLeftToConsumer) return
     this.#state = 'lost'
     const finding = this.membership.session.findLossCause(reason)
     this.#lostError = new LostError(this.#description, reason, cause, finding)
-    this.membership.session.reportLoss(this.work, reason)
+    // A later request to acknowledge the item reports its own failure.
+    const report = () =>
+      this.#state === 'lost' && this.membership.session.reportLoss(this.work, reason)
+    if (this.callback === undefined) report()
+    else this.callback.onForfeit(report)
     this.#abort(this.#lostError)
     this.#end(true)
   }
@@ -226,7 +244,7 @@ export class ItemClaim implements Hold {
 
   /** Resolves when the last request to settle the item has ended. Never rejects. */
   async waitForSettling(): Promise<void> {
-    await this.#settling?.catch(() => {})
+    await (this.#isLeftToConsumer ? this.attemptEnded : this.#settling)?.catch(() => {})
   }
 
   /** Writes that the handler starts, so that a crash counts as an attempt. @throws {LostError} */
@@ -257,6 +275,7 @@ export class ItemClaim implements Hold {
       // If the grant fails, the separate request below retries it.
       const lease = leases && (leases.find(1) ?? (await leases.get(1).catch(() => undefined)))
       const { record } = this
+      let isInDoubt = false
       if (
         also.length === 0 &&
         !record.isCancelled &&
@@ -273,9 +292,11 @@ export class ItemClaim implements Hold {
           consumer,
           heldMs,
         })
-        if (outcome !== 'rejected') return outcome
+        isInDoubt = outcome === 'given-up' && this.#maySettle
+        if (outcome !== 'rejected' && !isInDoubt) return outcome
       }
-      return this.#retry(() => this.#sendSettling(this.#client.txn(), write, also))
+      const outcome = await this.#retry(() => this.#sendSettling(this.#client.txn(), write, also))
+      return isInDoubt && outcome === 'rejected' ? 'perhaps' : outcome
     })
   }
 
@@ -330,9 +351,23 @@ export class ItemClaim implements Hold {
     return true
   }
 
+  /** A closing consumer settles the item once its handler has stopped, even after a loss. */
+  get #isLeftToConsumer(): boolean {
+    return this.isInterrupted && this.hasCallback && this.#state === 'held' && !this.#settling
+  }
+
+  /** Whether requests to settle the item are still retried. */
+  get #maySettle(): boolean {
+    const { alive, session } = this.membership
+    return alive || (!!this.callback?.keepsWork && !session.alive && !session.renewalEnded.aborted)
+  }
+
   #checkHeld(): void {
     const { state } = this
-    if (state === 'lost') throw this.#lostError
+    if (state === 'lost') {
+      this.callback?.forfeit()
+      throw this.#lostError
+    }
     if (state === 'settled')
       throw new NotHeldError(
         this.#description,
@@ -347,6 +382,8 @@ export class ItemClaim implements Hold {
   }
 
   #end(isInterrupted: boolean): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
     this.#progress?.stop()
     this.#listener.onEnd(isInterrupted)
   }
@@ -396,7 +433,7 @@ export class ItemClaim implements Hold {
       ...createOutcomeOps(
         this.#client,
         keys,
-        item,
+        { ...item, record: { ...item.record, attempts: this.#attempts } },
         { state, result: getResult?.() },
         { lease, kept },
       ),
@@ -411,13 +448,14 @@ export class ItemClaim implements Hold {
     count: 'acked' | 'failed' | undefined,
     commit: () => Promise<GuardedOutcome>,
   ): Promise<void> {
-    this.#checkHeld()
+    const isLate = count === 'acked' && this.state === 'lost' && this.callback?.keepsWork
+    if (!isLate) this.#checkHeld()
     this.#state = 'settled'
     const { membership } = this
     this.#settling = (this.settlesAfter?.then(commit) ?? commit()).then(
       (outcome) => {
         // With `perhaps`, a response was lost and the retry found the item gone.
-        const isDone = outcome === 'done' || (outcome === 'perhaps' && membership.alive)
+        const isDone = outcome === 'done' || (outcome === 'perhaps' && this.#maySettle)
         if (isDone && count) this.#settler.counts[count]++
         this.#end(!isDone && count !== 'failed')
         if (isDone) return
@@ -432,7 +470,10 @@ export class ItemClaim implements Hold {
         // The item is still held.
         this.#state = 'held'
         this.#isEnding = false
-        if (!membership.alive) this.lose(this.#lossReason)
+        if (!membership.alive) {
+          this.callback?.forfeit()
+          this.lose(this.#lossReason)
+        }
         throw error
       },
     )
@@ -453,8 +494,9 @@ export class ItemClaim implements Hold {
   }
 
   #retry(send: () => Promise<boolean>): Promise<GuardedOutcome> {
-    const { membership } = this
-    return commitGuarded(this.#client, () => !membership.alive, send, membership.signal)
+    const { session, signal } = this.membership
+    const ended = this.callback?.keepsWork ? session.renewalEnded : signal
+    return commitGuarded(this.#client, () => !this.#maySettle, send, ended)
   }
 
   #sendSettling(txn: Txn, write: Write, also: readonly Op[] = []): Promise<boolean> {
@@ -483,8 +525,11 @@ export class ItemClaim implements Hold {
       txn.else(op.txn({ compare: [membership.guard] }), op.get(this.#stored.key))
       try {
         const { succeeded, responses } = await txn.commit(limitToSession(membership.session))
-        if (!succeeded && !hasSucceeded(responses[0])) membership.lose('deleted')
-        const isHeld = this.#follow(getFirstKeyValue(responses.at(-1))) && membership.alive
+        if (!succeeded && !hasSucceeded(responses[0])) {
+          this.callback?.forfeit()
+          membership.lose('deleted')
+        }
+        const isHeld = this.#follow(getFirstKeyValue(responses.at(-1))) && this.#maySettle
         if (succeeded || !isHeld) return succeeded
       } catch (error) {
         if (lease === undefined || !hasCode(error, 'lease-not-found')) throw error

@@ -65,14 +65,19 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
    *
    * Closing also uses the code `cancelled`. The reason is then a `ConclaveError` whose `willRunAgain`
    * tells the two apart.
+   *
+   * If a handler has never read this, its return still counts after an outage or an abort at closing.
    */
   get signal(): AbortSignal {
     return this.#claim.signal
   }
 
-  /** Whether this process holds the item. Also checks the lease deadline. */
+  /**
+   * Whether this process holds the item. Also checks the lease deadline. A handler that has seen
+   * false is treated like one that has read its signal.
+   */
   get held(): boolean {
-    return this.#claim.state === 'held'
+    return this.#claim.askIfHeld()
   }
 
   /** Returns transaction conditions that fail once the item is no longer held. */
@@ -93,7 +98,8 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
 
   /**
    * Acknowledges the item, which removes it from the queue. Retries until the server responds or
-   * the session is lost.
+   * the session is lost. For a handler that keeps its item through an outage, it retries until the
+   * cluster is back.
    *
    * @param options.also operations for the same transaction, at most 100. Use it to store a result
    *   exactly once.
@@ -152,6 +158,9 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
  * Processes one item, and may return its result. The signal is the same as `item.signal`. It aborts
  * when the item is lost or cancelled, when `handlerTimeoutMs` has elapsed, and when the consumer was
  * closed and its `drainMs` have elapsed.
+ *
+ * A handler whose `length` is 1 gets no second argument. If it does not read `item.signal` either, its
+ * return counts also after an outage or an abort at closing. Any other handler has taken its signal.
  */
 export type ItemHandler<T = unknown, Result = unknown> = (
   item: QueueItem<T>,

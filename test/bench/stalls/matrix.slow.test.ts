@@ -7,8 +7,6 @@ import { freeze, takeDown, WorkerPair } from './matrix.js'
 
 const TEST_MS = 240_000
 const ONCE = ['once', 'once', 'once', 'once']
-/** The item and the `once` had their signals aborted, so their return does not count. */
-const REPEATED = ['again', 'once', 'again', 'once']
 
 let secured: SecuredCluster
 const pairs: WorkerPair[] = []
@@ -37,18 +35,18 @@ test(
       killed.signal('SIGKILL'),
       stopped.signal('SIGSTOP'),
     ])
-    expect([afterBlock, afterClose]).toEqual([ONCE, REPEATED])
+    expect([afterBlock, afterClose]).toEqual([ONCE, ONCE])
     expect(Math.min(...seconds.flat())).toBeGreaterThan(0)
   },
   TEST_MS,
 )
 
 test.each(sampleCases(Object.entries({ frozen: freeze, down: takeDown }), 1))(
-  'work stays while all members are %s, and counts with outageMsMax',
+  'work stays while all members are %s, and counts with or without outageMsMax',
   async (name, disturb) => {
     const both = [await startPair(name), await startPair(`${name}-patient`, 60_000)]
     const stall = disturb(secured.cluster.members, 15_000)
-    expect(await Promise.all(both.map((pair) => pair.finishAfter(stall)))).toEqual([REPEATED, ONCE])
+    expect(await Promise.all(both.map((pair) => pair.finishAfter(stall)))).toEqual([ONCE, ONCE])
   },
   TEST_MS,
 )

@@ -1,4 +1,4 @@
-/** A service that runs an item, a tick, a `once`, a lock and a BullMQ job, and ignores their signals. */
+/** A service that runs an item, a tick, a `once`, a lock and a BullMQ job, and takes no signal. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { silentLog } from '../../../client/host/log.js'
@@ -19,7 +19,8 @@ const doneChecks: (() => Promise<boolean>)[] = []
 async function start({ name, isHolder, variables, outageMsMax, redis }: WorkerSetup) {
   Object.assign(process.env, variables)
   const app = new Coordinator({ service: 'wiki', outageMsMax, clientOptions: { log: silentLog } })
-  const work = (kind: Kind) => async () => {
+  // A queue's handler with any other number of parameters gets the signal.
+  const work = (kind: Kind) => async (_: unknown) => {
     starts[kind] = [...(starts[kind] ?? []), Date.now()]
     if (isHolder) await finished.promise
   }

@@ -55,12 +55,7 @@ export const STALL_CANARIES: readonly Canary[] = [
     description:
       'The result of once() is stored after its signal has aborted, if the key is still there.',
     patches: [
-      {
-        file: 'recipes/coordinator/once.js',
-        find: 'const isLost = () => !lock.held;',
-        replace: 'if (!lock.held) return send(); const isLost = () => !lock.held;',
-      },
-      { file: 'recipes/coordinator/once.js', find: '.commit(request)', replace: '.commit()' },
+      { file: 'recipes/coordinator/once.js', find: '!callback.keepsWork', replace: 'false' },
     ],
     ...SEARCH,
   },

@@ -55,6 +55,7 @@ export class StallService {
     const options = {
       ...random.pick(LEASE_OPTIONS),
       outageMsMax: random.chance(plan.tolerantShare) ? 600_000 : 0,
+      closeTimeoutMs: random.pick([5_000, 5_000, 25_000]),
     }
     this.#environment = environment
     this.#random = random
@@ -64,6 +65,7 @@ export class StallService {
       name,
       ttlMs: 1_000 * (options.ttlSeconds ?? 10),
       blockedMsMax: options.blockedMsMax ?? (options.ttlSeconds ? 0 : 60_000),
+      leaderStopMs: options.closeTimeoutMs,
       toleratesOutages: options.outageMsMax > 0,
       ...{ blocks: [], pauses: [], cuts: [], exitedMs: NEVER },
     }
@@ -162,7 +164,7 @@ export class StallService {
 
   #useQueue(): Promise<void> {
     const queue = this.#app.queue<number>('a')
-    queue.consume((item, signal) => this.#work('item', item.id, item, signal), {
+    queue.consume((item) => this.#work('item', item.id, item), {
       concurrency: this.#random.between(1, 3),
       prefetch: this.#random.pick([0, 0, 1]),
       ...(this.#timeoutMs < NEVER && { handlerTimeoutMs: this.#timeoutMs }),
@@ -184,11 +186,13 @@ export class StallService {
     kind: WorkKind,
     name: string,
     handle: Handle,
-    signal = handle.signal,
+    given?: AbortSignal,
     isObeyingLeader = false,
   ): Promise<string> {
     const [{ plan, simulation, signal: calm }, random] = [this.#environment, this.#random]
-    const record = this.#recordStart(kind, name, handle, isObeyingLeader)
+    const isUnaware = ['item', 'tick', 'once'].includes(kind) && random.chance(0.5)
+    const signal = isUnaware ? new AbortController().signal : (given ?? handle.signal)
+    const record = this.#recordStart(kind, name, handle, { isObeyingLeader, isUnaware })
     const label = `${kind} ${name}, token ${record.token}`
     this.#log(`starts ${label}`)
     const stopListening = onAbort(signal, () => {
@@ -201,7 +205,7 @@ export class StallService {
     if (random.chance(0.04) && !calm.aborted && !this.process.isPaused)
       await this.block(sleep(simulation.clock, random.between(0, BLOCK_MS_MAX), calm))
     // Asking makes the recipe check its deadline, which it must also do by itself.
-    const asks = random.chance(0.5)
+    const asks = !isUnaware && random.chance(0.5)
     for (;;) {
       if (asks && (handle.held ?? handle.leads)) record.believedMs = this.#nowMs
       if (this.#nowMs >= endMs || heeded?.aborted || calm.aborted) break
@@ -211,14 +215,15 @@ export class StallService {
     if (isObeyingLeader && signal.aborted && random.chance(0.5)) await new Promise(() => {})
     record.endedMs = this.#nowMs
     this.#log(`ends ${label}`)
-    return random.chance(0.1) ? fail() : record.output
+    record.hasReturned = random.chance(0.9)
+    return record.hasReturned ? record.output : fail()
   }
 
   #recordStart(
     kind: WorkKind,
     name: string,
     handle: Handle,
-    isObeyingLeader: boolean,
+    habits: Pick<CallbackRecord, 'isObeyingLeader' | 'isUnaware'>,
   ): CallbackRecord {
     const { callbacks } = this.#environment.material.handOvers
     const record = {
@@ -228,7 +233,7 @@ export class StallService {
       output: `<output ${callbacks.length}>`,
       startedMs: this.#nowMs,
       timesOutMs: kind === 'leader' || kind === 'tick' ? NEVER : this.#nowMs + this.#timeoutMs,
-      isObeyingLeader,
+      ...{ ...habits, hasReturned: false },
       ...{ believedMs: this.#nowMs, abortedMs: NEVER, endedMs: NEVER },
     }
     callbacks.push(record)

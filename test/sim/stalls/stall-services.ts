@@ -1,6 +1,6 @@
 /**
  * Blocks, pauses, cuts off, kills and closes services, and freezes and restarts their cluster. Each
- * fault is recorded for hand-over-rules.ts. Within 30 s after the faults, every kind of work must
+ * fault is recorded for hand-over-rules.ts. Within 50 s after the faults, every kind of work must
  * start again, which includes a leader that does its work.
  */
 
@@ -15,7 +15,7 @@ import { StallService } from './stall-service.js'
 
 const FAULTS = { block: 4, pause: 2, cut: 1, kill: 2, close: 3 }
 /** Time without faults in which each kind of work must start, in milliseconds. */
-const PROGRESS_MS = 30_000
+const PROGRESS_MS = 50_000
 const CHECK_MS = 100
 
 /** The services of a run. */

@@ -17,6 +17,8 @@ export interface HolderRecord {
   readonly name: string
   readonly ttlMs: number
   readonly blockedMsMax: number
+  /** The time that a leader which has read its signal has to stop after a loss. */
+  readonly leaderStopMs: number
   /** Whether it has an `outageMsMax`, which then exceeds the length of the run. */
   readonly toleratesOutages: boolean
   readonly blocks: Period[]
@@ -45,6 +47,10 @@ export interface CallbackRecord {
   readonly timesOutMs: number
   /** Whether it is a leader that has taken its signal, and so has a time to stop after a loss. */
   readonly isObeyingLeader: boolean
+  /** Whether it is an item's handler, a tick or `once` that never reads its signal, and so sees no abort. */
+  readonly isUnaware: boolean
+  /** Whether it has ended without an error. */
+  hasReturned: boolean
   abortedMs: number
   /** The last time at which it asked, and was told that it held the work. */
   believedMs: number

@@ -7,7 +7,8 @@
  *   that has expired because its process was paused, cut off, or blocked beyond `blockedMsMax`;
  * - *H2*: work is freed about a TTL after its process has stopped renewing, and soon after its
  *   callback has ended or has had its time to stop. Outages of the cluster do not count;
- * - *H3*: the work of a callback that returns after its signal has aborted does not count as done;
+ * - *H3*: the work of a callback that returns after it has seen its signal abort does not count as
+ *   done. That of one that has never read its signal does, if it returns in time and its key stands;
  * - *H4*: no callback believes that it holds work that was freed, unless `outageMsMax` applies;
  * - *H5*: no signal aborts because of a block within `blockedMsMax`, or an outage within
  *   `outageMsMax`;
@@ -67,10 +68,7 @@ export function checkHandOvers(material: HandOverMaterial, log: HandOverLog): Vi
   const rules: Record<string, (hold: Hold) => string | undefined> = {
     H1: (hold) => findEarlyHandOver(hold, outages, log) ?? findOverlap(hold, holds),
     H2: (hold) => findDeadHolder(hold, outages, log) ?? findLateRelease(hold, outages, log),
-    H3: ({ abortedMs, output }) =>
-      abortedMs < NEVER && outcomes.some((one) => one.includes(output))
-        ? 'counts as done although its signal had aborted'
-        : undefined,
+    H3: (hold) => findWrongOutcome(hold, outcomes),
     H4: findFalseBelief,
     H5: (hold) => findNeedlessAbort(hold, outages),
   }
@@ -136,7 +134,20 @@ function findOverdueMs({ holder, isObeyingLeader, timesOutMs, abortedMs }: Hold)
   const { closing } = holder
   if (isObeyingLeader && closing && abortedMs >= closing.fromMs) return closing.toMs
   // That time begins when the signal aborts.
-  return (isObeyingLeader ? abortedMs : Math.max(timesOutMs, abortedMs)) + STOP_MS
+  return isObeyingLeader
+    ? abortedMs + holder.leaderStopMs
+    : Math.max(timesOutMs, abortedMs) + STOP_MS
+}
+
+function findWrongOutcome(hold: Hold, outcomes: readonly string[]): string | undefined {
+  const { holder, output, abortedMs, endedMs, freedMs } = hold
+  if (outcomes.some((one) => one.includes(output)))
+    return abortedMs < NEVER ? 'counts as done although its signal had aborted' : undefined
+  const isFinished = hold.isUnaware && hold.hasReturned && endedMs < hold.timesOutMs
+  const closesMs = (holder.closing?.toMs ?? NEVER) - CLOSING_MS
+  return isFinished && !hold.hasExpired && freedMs + ROUNDING_MS < closesMs
+    ? 'was freed without its result, although it had finished'
+    : undefined
 }
 
 function toHold(callback: CallbackRecord, { events, applied }: HandOverLog): Hold {
@@ -190,7 +201,9 @@ function findEarlyHandOver(
     endedMs,
     holder.exitedMs,
     closesMs,
-    (hold.isObeyingLeader && !isOnlyClosing ? hold.abortedMs : timesOutMs) + STOP_MS,
+    hold.isObeyingLeader && !isOnlyClosing
+      ? hold.abortedMs + holder.leaderStopMs
+      : timesOutMs + STOP_MS,
   )
   if (freedMs + ROUNDING_MS >= keptUntilMs) return undefined
   if (!hold.hasExpired) return 'was freed by a client while its callback ran'
@@ -264,7 +277,7 @@ function findLateRelease(
 
 function findFalseBelief(hold: Hold): string | undefined {
   const { holder, believedMs, abortedMs, endedMs, freedMs } = hold
-  if (isTolerant(hold)) return undefined
+  if (isTolerant(hold) || hold.isUnaware) return undefined
   if (believedMs > freedMs) return `was believed to be held at ${Math.round(believedMs)} ms`
   if (Math.min(abortedMs, endedMs, holder.exitedMs) <= freedMs) return undefined
   return touchesAny([...holder.pauses, ...holder.blocks], freedMs)
