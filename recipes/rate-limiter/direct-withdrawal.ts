@@ -56,12 +56,12 @@ export class DirectWithdrawal {
   wasShared = false
   /** Revision of the last write. */
   revision = 0
+  /** The bucket after that write. */
+  count: TokenCount | undefined
   readonly #value: AtomicValue
   readonly #name: string
   readonly #rate: Rate
-  /** The bucket after that write. */
-  #count: TokenCount | undefined
-  /** When its response arrived, on the monotonic clock. */
+  /** When the response to that write arrived, on the monotonic clock. */
   #receivedAtMs = 0
   /** The key's version after it, which counts the writes of all clients. NaN if unknown. */
   #version = Number.NaN
@@ -87,7 +87,7 @@ export class DirectWithdrawal {
       return false
     // The leader refills by the caller's wall clock, which must therefore not be behind.
     return (
-      client.clock.wall() + CLOCK_SLACK_MS - (this.#count?.atMs ?? NEVER) >=
+      client.clock.wall() + CLOCK_SLACK_MS - (this.count?.atMs ?? NEVER) >=
       nowMs - this.#receivedAtMs
     )
   }
@@ -148,7 +148,7 @@ export class DirectWithdrawal {
   report(): void {
     if (!this.#isUnreported) return
     this.#isUnreported = false
-    this.#value.learnWrite(JSON.stringify(this.#count), this.revision, this.#receivedAtMs)
+    this.#value.learnWrite(JSON.stringify(this.count), this.revision, this.#receivedAtMs)
   }
 
   /** Leaves withdrawals to the usual path, until that reports one. */
@@ -172,7 +172,7 @@ export class DirectWithdrawal {
     this.#isQuiet = version === 1 || gapMs >= QUIET_GAP_MS
     this.tokens = countAvailable(count, this.#rate)
     this.revision = revision
-    this.#count = count
+    this.count = count
     this.#receivedAtMs = nowMs
     this.#version = version
   }

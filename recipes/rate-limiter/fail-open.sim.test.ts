@@ -96,3 +96,31 @@ test('an outage still fails other limiters, aborted calls and wrong arguments', 
   expect((await sim.failure(limiter.take({ signal: AbortSignal.abort() }))).code).toBe('cancelled')
   expect((await sim.failure(limiter.take({ permits: 4 }))).code).toBe('invalid-argument')
 })
+
+test('a signal that had no time left reveals no outage', async () => {
+  a.worker.link.distanceMs = 100
+  const [controller, take] = [new AbortController(), (app: Coordinator) => FORMS.window!(app, 'x')]
+  await sim.settle(take(sim.createInstance('b').app))
+  const late = a.app.limiter('other', RATE).take({ signal: controller.signal })
+  await sim.run(1)
+  controller.abort(new DOMException('The time is up', 'TimeoutError'))
+  const next = late.catch(() => a.app.limiter(['visitor', 'x'], RATE).take())
+  expect(await sim.settle(next)).toMatchObject({ granted: true, remaining: 1 })
+  await sim.run(1_000)
+  expect(sim.logged).toEqual([])
+})
+
+test('the rest of a block is granted in an outage, and no more than the limit', async () => {
+  const take = () =>
+    sim.settle(
+      a.app
+        .limiter('api', { limit: 6, intervalMs: 3_600_000, blockSize: 4, failOpen: true })
+        .tryAcquire(),
+    )
+  await take()
+  sim.cut(a.worker)
+  await sim.settle(a.app.limiter('other', RATE).take())
+  const answers = []
+  for (let i = 0; i < 6; i++) answers.push(await take())
+  expect(answers).toEqual([true, true, true, true, true, false])
+})

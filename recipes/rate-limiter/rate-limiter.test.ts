@@ -222,10 +222,18 @@ describe('the key of a bucket', () => {
 describe('a change of the rate', () => {
   test('in a deployment fails neither version, and grants no more than the higher rate', async () => {
     const next = new RateLimiter(sim.worker('b').client, 'r', { limit: 20, intervalMs: 1_000 })
-    expect([await countGranted(limiter, 5), await countGranted(next, 10)]).toEqual([5, 5])
+    expect([await countGranted(limiter, 5), await countGranted(next, 20)]).toEqual([5, 15])
     const both = await sim.settle(Promise.all([limiter, next].map((one) => acquireFor(one, 5_000))))
     expect(both[0]! + both[1]!).toBeLessThanOrEqual(101)
     expect(await sim.settle(acquireFor(next, 5_000))).toBeGreaterThan(95)
+  })
+
+  test('gives a token bucket the added burst once, however often the rates take turns', async () => {
+    const open = (burst: number) =>
+      new RateLimiter(worker.client, 'r', { limit: 1, intervalMs: 3_600_000, burst })
+    const counts = []
+    for (const burst of [5, 20, 5, 20, 30]) counts.push(await countGranted(open(burst), 40))
+    expect(counts).toEqual([5, 15, 0, 0, 10])
   })
 
   test('by setLimit applies to all processes, outlasts idle times, and ends with reset', async () => {

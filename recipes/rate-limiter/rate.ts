@@ -3,9 +3,13 @@
  *
  * A permit needs a token, and room in the window if the rate has one. Permits that fit the window
  * always fit a bucket of the same limit. The bucket then only counts for processes without a window.
+ *
+ * A count's `burst` less its `tokens` is what has been used. A higher rate raises both, so the
+ * difference is granted once, however many processes bring it.
  */
 
 import {
+  applyWithdrawal,
   type BucketCount,
   checkInteger,
   countPermits,
@@ -46,6 +50,8 @@ export interface TokenCount extends RateLimit, BucketCount {
   readonly burst: number
   /** End of a block, on the clock of `atMs`. */
   readonly blockedUntilMs?: number | undefined
+  /** The rate from `setLimit()`, which replaces the options of all processes. */
+  readonly override?: Rate
 }
 
 /** A count that was current at `atMs`, on the clock for delays. */
@@ -55,12 +61,10 @@ export interface KnownCount {
 }
 
 /**
- * Value of the key, as JSON. Its own rate is that of the process that created it. Later processes
- * leave it unchanged.
+ * Value of the key, as JSON. Its own rate is that of the process that created it, until one with a
+ * higher `burst` takes a permit.
  */
 export interface Bucket extends TokenCount {
-  /** The rate from `setLimit()`, which replaces the options of all processes. */
-  readonly override?: Rate
   /** Separate counts for other intervals. */
   readonly windows?: readonly TokenCount[]
 }
@@ -90,11 +94,31 @@ export function createCount({ limit, intervalMs, burst }: Rate, atMs: number): T
   return { tokens: burst, atMs, limit, intervalMs, burst }
 }
 
-/** Returns the count at a later time. */
+/**
+ * Returns the rate by which a process keeps the tokens of a count. A window is limited by its log,
+ * so it leaves the tokens of a higher rate as they are.
+ */
+export function getTokenRate(count: TokenCount, rate: Rate): Rate {
+  if (rate.windowLimit === undefined || count.override || count.burst <= rate.burst) return rate
+  return { ...rate, burst: count.burst, limit: findHigherLimit(rate, count) }
+}
+
+/** Returns the limit of the faster rate, for the interval of the first one. */
+function findHigherLimit({ limit, intervalMs }: RateLimit, other: RateLimit): number {
+  return Math.max(limit, other.limit * (intervalMs / other.intervalMs))
+}
+
+/** Returns the count at a later time, raised to the rate if that has a higher `burst`. */
 export function advanceCount<T extends TokenCount>(count: T, rate: Rate, elapsedMs: number): T {
   // A spread is slow if other properties follow it.
   const next: { -readonly [K in keyof TokenCount]: TokenCount[K] } = { ...count }
-  next.tokens = Math.min(rate.burst, count.tokens + (elapsedMs * rate.limit) / rate.intervalMs)
+  const { limit, intervalMs, burst } = getTokenRate(count, rate)
+  if (burst > count.burst && count.override === undefined) {
+    next.tokens += burst - count.burst
+    next.burst = burst
+    next.limit = findHigherLimit(count, rate)
+  }
+  next.tokens = Math.min(burst, next.tokens + (elapsedMs * limit) / intervalMs)
   next.atMs += elapsedMs
   if (count.log !== undefined) {
     const log = dropExpired(count.log, rate.intervalMs, next.atMs)
@@ -116,7 +140,8 @@ export function computeWaitMs(count: TokenCount, rate: Rate, permits: number): n
   const { tokens, atMs, log = [], blockedUntilMs = atMs } = count
   const excess = countPermits(log) + permits - (rate.windowLimit ?? Number.POSITIVE_INFINITY)
   const freeAtMs = excess > 0 ? (findExpiry(log, rate.intervalMs, excess) ?? atMs) : atMs
-  return Math.max((permits - tokens) * msPerToken(rate), freeAtMs - atMs, blockedUntilMs - atMs)
+  const refillMs = (permits - tokens) * msPerToken(getTokenRate(count, rate))
+  return Math.max(refillMs, freeAtMs - atMs, blockedUntilMs - atMs)
 }
 
 /** Returns a withdrawal in the form that the leader can apply. */
@@ -125,6 +150,12 @@ export function createWithdrawal(rate: Rate, take: number, atMs: number) {
   return windowLimit === undefined
     ? { take, atMs, msPerToken: msPerToken(rate), burst }
     : { permits: take, atMs, msPerToken: msPerToken(rate), burst, windowLimit, windowMs }
+}
+
+/** Returns the count after a withdrawal at its own time. */
+export function withdraw(count: TokenCount, rate: Rate, take: number): TokenCount {
+  const change = createWithdrawal(getTokenRate(count, rate), take, count.atMs)
+  return { ...count, ...applyWithdrawal(change, count) }
 }
 
 /** Returns the time in which one token accrues, in milliseconds. */

@@ -18,7 +18,7 @@ import {
   op,
   type RequestOptions,
 } from '../../client/index.js'
-import { applyWithdrawal, ClientMap, getDelayClock } from '../../client/internal.js'
+import { ClientMap, getDelayClock } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
 import { FairAccess } from '../core/fairness/fair-access.js'
 import type { TurnRequest } from '../core/fairness/line.js'
@@ -39,6 +39,7 @@ import {
   countAvailable,
   createCount,
   createWithdrawal,
+  getTokenRate,
   hasOnlyRate,
   isSameRate,
   type KnownCount,
@@ -46,6 +47,7 @@ import {
   parseBucket,
   type Rate,
   type TokenCount,
+  withdraw,
 } from './rate.js'
 import {
   RecentRefusals,
@@ -120,6 +122,7 @@ export class TokenBucket {
   readonly #batchKey: string
   readonly #name: string
   readonly #rateText: string
+  readonly #failsOpen: boolean
   /** Whether this client has used the name with another rate too. */
   #hasOtherRates = false
   /** The count when the bucket was last read or changed. */
@@ -128,9 +131,10 @@ export class TokenBucket {
   #written: { readonly text: string; readonly bucket: Bucket } | undefined
 
   /** @param label subject of error messages, such as "The rate limiter 'a'". */
-  constructor(client: Keyspace, name: string, label: string, rate: Rate) {
+  constructor(client: Keyspace, name: string, label: string, rate: Rate, failsOpen: boolean) {
     const key = `${name}/bucket`
     this.#name = name
+    this.#failsOpen = failsOpen
     this.#rateText = `${rate.limit} per ${rate.intervalMs} ms (burst ${rate.burst})`
     this.rate = rate
     this.#client = client
@@ -144,7 +148,9 @@ export class TokenBucket {
   /** Returns the number of available permits, including a fraction. */
   async count(options: RequestOptions): Promise<number> {
     this.#direct.report()
-    return this.#countAvailable(this.#refill(await this.#value.read(options)))
+    const bucket = this.#refill(await this.#value.read(options))
+    this.#remember(this.#known!)
+    return this.#countAvailable(bucket)
   }
 
   /** Returns the time until this many permits are available by the last known count, in milliseconds. */
@@ -176,17 +182,18 @@ export class TokenBucket {
   async reset(options: RequestOptions): Promise<void> {
     await this.#client.kv.delete(this.#value.key, options)
     this.rate = this.#ownRate
+    FailOpen.find(this.#client)?.counts.delete(this.#localId)
   }
 
   /** Stores a rate for all processes. The key then does not expire. */
   async setOverride(override: Rate, waiting: WaitContext): Promise<void> {
     this.#direct.suspend()
-    await this.#value.update((state) => {
+    const { after } = await this.#value.update((state) => {
       const bucket = this.#refill(state)
-      const { tokens: left, atMs, log } = this.#selectCount(bucket)
-      // An idle bucket is full at any rate.
-      const isFull = left === this.rate.burst
-      const tokens = isFull ? override.burst : Math.min(left, override.burst)
+      const count = this.#selectCount(bucket)
+      const { tokens: left, atMs, log } = count
+      const added = Math.max(0, override.burst - getTokenRate(count, this.rate).burst)
+      const tokens = Math.min(left + added, override.burst)
       return {
         text: JSON.stringify({
           ...bucket,
@@ -197,7 +204,8 @@ export class TokenBucket {
         }),
       }
     }, waiting)
-    this.rate = applyOverride(this.#ownRate, override)
+    this.#refill(after)
+    this.#remember(this.#known!)
   }
 
   /**
@@ -209,29 +217,22 @@ export class TokenBucket {
     return TokenBucket.#batches.add(this.#client, this.#batchKey, { bucket: this, demand })
   }
 
-  /** Returns the result of `ask`, or that of `answer` while the cluster is down or full. */
-  failOpen<T>(ask: () => Promise<T>, answer: () => T, signal?: AbortSignal): Promise<T> {
-    return FailOpen.of(this.#client).run(this.#value.key, ask, answer, signal)
+  /** The key of the bucket. */
+  get key(): string {
+    return this.#value.key
   }
 
-  /** Lets {@link failOpen} answer at once, until the cluster responds. */
-  reportOutage(error: unknown): void {
-    FailOpen.of(this.#client).reportFailure(this.#value.key, error)
+  /** Returns the result of `ask`. With `failOpen`, `answer` replaces it while the cluster is down or full. */
+  ask<T>(ask: () => Promise<T>, answer: () => T, signal?: AbortSignal): Promise<T> {
+    return this.#failsOpen ? FailOpen.of(this.#client).run(this.key, ask, answer, signal) : ask()
   }
 
-  /** Like {@link take}, from the count in this client's memory. That goes on from a later refusal. */
+  /** Like {@link take}, from the count that this client has last seen. */
   takeLocally(demand: Demand): Demand {
-    const client = this.#client
-    const slot = FailOpen.of(client).getSlot(`${this.#ownRate.intervalMs} ${this.#name}`)
-    const refusal = refusals.get(client, this.#batchKey)
-    this.rate = refusal?.rate ?? this.rate
-    if (refusal && refusal.known.atMs > (slot.known?.atMs ?? Number.NEGATIVE_INFINITY))
-      slot.known = refusal.known
-    const { rate } = this
-    const count = slot.known ? this.#advance(slot.known) : createCount(rate, client.clock.wall())
-    const { changes } = this.#plan(count, [demand], false)
-    slot.known = { count: { ...count, ...changes }, atMs: this.#nowMs }
-    this.#known = slot.known
+    const local = FailOpen.of(this.#client).getCount(this.#localId)
+    this.rate = local.getRate(this.#ownRate)
+    const plan = (count: TokenCount) => this.#plan(count, [demand], false).apply
+    this.#known = local.change(this.rate, this.#nowMs, plan)
     return demand
   }
 
@@ -259,6 +260,7 @@ export class TokenBucket {
     }
     this.rate = this.#ownRate
     if (this.#direct.wasShared) this.sharedAtMs = this.#nowMs
+    this.#remember({ count: this.#direct.count!, atMs: this.#nowMs })
     return this.#haveExpired(start.atMs) ? undefined : this.#direct.tokens
   }
 
@@ -267,10 +269,22 @@ export class TokenBucket {
     const client = this.#client
     this.#direct.suspend()
     const bucket = this.#refill(this.#value.learn(results))
+    this.#remember(this.#known!)
     if (this.#countAvailable(bucket) < needed) this.#recordRefusal(start)
     // Nothing in the bucket explains the failure, so another client may be waiting for its turn.
     else if (hasOnlyRate(bucket, this.#ownRate))
       FairAccess.of(client, this.#value.linePrefix).recordLoss()
+  }
+
+  /** Keeps the shared count for an outage, if this or another object of the name fails open. */
+  #remember(known: KnownCount): void {
+    const client = this.#client
+    if (this.#failsOpen || FailOpen.find(client)?.counts.has(this.#localId))
+      FailOpen.of(client).getCount(this.#localId).see(known)
+  }
+
+  get #localId(): string {
+    return `${this.#ownRate.intervalMs} ${this.#name}`
   }
 
   #recordUse(): void {
@@ -315,6 +329,7 @@ export class TokenBucket {
     for (const { bucket } of requests) {
       bucket.rate = this.rate
       bucket.#known = this.#known
+      if (tokens === undefined) bucket.#remember(this.#known!)
     }
   }
 
@@ -343,6 +358,11 @@ export class TokenBucket {
     if (last.taken > 0 && refusals.getValid(client, this.#batchKey) === undefined)
       refusals.delete(client, this.#batchKey)
     else this.#recordRefusal(start)
+    // After a reset, the leader may have found more tokens than the cached state had.
+    const wronged = demands.filter(({ taken, left, min }) => taken === 0 && left >= min)
+    if (!change.isRebased || wronged.every((one) => one.isWaiter || one.isAbandoned())) return
+    await this.#askCluster(wronged)
+    last.left = Math.min(last.left, wronged.at(-1)!.left)
   }
 
   /**
@@ -359,17 +379,17 @@ export class TokenBucket {
     return Boolean(this.rate.blockMs) && blockedUntilMs === undefined
   }
 
-  /** Answers the demands, and returns what that changes in the count. */
+  /** Answers the demands. Returns what they take, and the block that they start. */
   #plan(count: TokenCount, demands: readonly Demand[], hasLost: boolean) {
     const { rate } = this
     const take = distribute(countAvailable(count, rate), demands, rate, hasLost)
     const isRefused = (demand: Demand) => demand.taken === 0 && !demand.isAbandoned()
     const blockMs = this.#startsBlock(count) && demands.some(isRefused) ? rate.blockMs! : 0
-    if (blockMs > 0)
-      return { take, blockMs, changes: { log: undefined, blockedUntilMs: count.atMs + blockMs } }
-    if (take === 0) return { take, blockMs }
-    const changes = applyWithdrawal(createWithdrawal(rate, take, count.atMs), count)
-    return { take, blockMs, changes }
+    const apply = (one: TokenCount): TokenCount => {
+      if (blockMs > 0) return { ...one, log: undefined, blockedUntilMs: one.atMs + blockMs }
+      return take === 0 ? one : withdraw(one, rate, take)
+    }
+    return { take, blockMs, apply }
   }
 
   #withdraw(demands: readonly Demand[]): Promise<AtomicValueChange> {
@@ -378,7 +398,7 @@ export class TokenBucket {
     return updateExpiring(this.#value, this.#name, (state, findLease) => {
       const bucket = this.#refill(state)
       const count = this.#selectCount(bucket)
-      const { take, blockMs, changes } = this.#plan(count, demands, hasLost)
+      const { take, blockMs, apply } = this.#plan(count, demands, hasLost)
       if (take === 0 && blockMs === 0) return undefined
       const lease = findLease(Math.max(keepMs, blockMs, this.#computeKeepMs(bucket)))
       if (lease === undefined) return undefined
@@ -387,7 +407,7 @@ export class TokenBucket {
       // The leader can only apply a withdrawal to the bucket's own count.
       const isRelative = count === bucket && blockMs === 0
       return {
-        text: this.#encode(this.#setCount(bucket, { ...count, ...changes })),
+        text: this.#encode(this.#setCount(bucket, apply(count))),
         lease,
         relative: isRelative ? this.#describeWithdrawal(take, bucket, state) : undefined,
         also: demands.flatMap((demand) => demand.also?.(demand.taken) ?? []),
@@ -407,7 +427,8 @@ export class TokenBucket {
       refilled.atMs < atMs + SAME_BUCKET_MS &&
       hasOnlyRate(refilled, this.#ownRate)
     const orMissing = (isOld && isLikeNew) || undefined
-    return Object.assign(createWithdrawal(this.rate, take, atMs), { orMissing })
+    const rate = getTokenRate(refilled, this.rate)
+    return Object.assign(createWithdrawal(rate, take, atMs), { orMissing })
   }
 
   #encode(bucket: Bucket): string {

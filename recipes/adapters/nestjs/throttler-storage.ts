@@ -26,7 +26,7 @@ export interface ConclaveThrottlerStorageOptions {
    * Whether each replica enforces the limits by itself while the cluster is down or full. Default:
    * false, so requests get a 503.
    *
-   * A visitor that the replica knows to be blocked stays blocked.
+   * A replica goes on from the counts and blocks that it last saw.
    */
   readonly failOpen?: boolean | undefined
 }
@@ -91,7 +91,7 @@ export class ConclaveThrottlerStorage {
     // The tokens never run out, so only the window counts, and its limit may differ between calls.
     const rate = { limit: SETTING_MAX, burst: SETTING_MAX, intervalMs, windowLimit, blockMs }
     const label = `The limit '${name}'`
-    const bucket = new TokenBucket(this.#app.client, name, label, rate)
+    const bucket = new TokenBucket(this.#app.client, name, label, rate, this.#failOpen)
     const answer = intervalMs === 0 ? undefined : await this.#take(bucket, label)
     const { taken = 1, left = windowLimit } = answer ?? {}
     const isBlocked = taken === 0
@@ -112,7 +112,7 @@ export class ConclaveThrottlerStorage {
         waiting.throwIfEnded()
         return demand
       })
-    if (this.#failOpen) return bucket.failOpen(ask, () => bucket.takeLocally(createDemand(1)))
+    if (this.#failOpen) return bucket.ask(ask, () => bucket.takeLocally(createDemand(1)))
     try {
       return await ask()
     } catch (cause) {

@@ -1,0 +1,64 @@
+/** What a client with `failOpen` knows about one limit: the shared count, and what it has added. */
+
+import {
+  advanceCount,
+  applyOverride,
+  createCount,
+  type KnownCount,
+  type Rate,
+  type TokenCount,
+} from './rate.js'
+
+/** All times are on the clock for delays. */
+export class LocalCount {
+  /** The shared count as it was last seen, with the permits from {@link #unshared}. */
+  #known: KnownCount | undefined
+  /** Only the permits that were granted from memory, which the cluster never learns of. */
+  #unshared: KnownCount | undefined
+  /** Whether {@link #known} is newer than those permits, and lacks them. */
+  #isFresh = false
+
+  /** Records the shared count. */
+  see(known: KnownCount): void {
+    this.#known = known
+    this.#isFresh = true
+  }
+
+  /** Returns the rate in effect, given the options of a limiter. */
+  getRate(own: Rate): Rate {
+    return applyOverride(own, this.#known?.count.override)
+  }
+
+  /**
+   * Calls `plan` with the count at `nowMs`, and applies the function that it returns.
+   *
+   * @returns the count afterwards.
+   */
+  change(
+    rate: Rate,
+    nowMs: number,
+    plan: (count: TokenCount) => (count: TokenCount) => TokenCount,
+  ): KnownCount {
+    const advance = (known: KnownCount | undefined) =>
+      known ? advanceCount(known.count, rate, nowMs - known.atMs) : createCount(rate, nowMs)
+    const [known, unshared] = [advance(this.#known), advance(this.#unshared)]
+    const count = this.#isFresh ? addCounts(known, unshared) : known
+    const apply = plan(count)
+    this.#isFresh = false
+    this.#unshared = { count: apply(unshared), atMs: nowMs }
+    this.#known = { count: apply(count), atMs: nowMs }
+    return this.#known
+  }
+}
+
+/** Returns `count` with the permits and the block of `more`. Both are for the same moment. */
+function addCounts(count: TokenCount, more: TokenCount): TokenCount {
+  const shiftMs = count.atMs - more.atMs
+  const added = (more.log ?? []).map(([atMs, permits]) => [atMs + shiftMs, permits] as const)
+  return {
+    ...count,
+    tokens: Math.max(0, count.tokens - Math.max(0, more.burst - more.tokens)),
+    log: [...(count.log ?? []), ...added].sort(([a], [b]) => a - b),
+    blockedUntilMs: count.blockedUntilMs ?? (more.blockedUntilMs && more.blockedUntilMs + shiftMs),
+  }
+}

@@ -1,0 +1,14 @@
+/** Random calls that overlap with each other, with restarts and with outages behave like the model. */
+
+import { test } from '@jest/globals'
+import { listSeeds } from '../../support/depth.js'
+import fc from '../../support/fast-check.js'
+import { plans } from './plans.js'
+import { runPlan } from './run-plan.js'
+
+/** After a reset, one of two concurrent calls was refused by the count from before. */
+const FAILED_SEEDS = [351]
+
+test.each([...FAILED_SEEDS, ...listSeeds(40, 200)])('the plan of seed %d', (seed) =>
+  fc.assert(fc.property(plans, runPlan), { seed, numRuns: 1, plugins: [fc.unbiased()] }),
+)
