@@ -39,6 +39,11 @@ export function isNoRoom(error: unknown): error is ConclaveError {
   return hasCode(error, 'no-space') && error.etcd?.text.startsWith(BACKLOG_REFUSED) === true
 }
 
+/** Whether a write was refused because of the size of its own backlog, and not of the other data. */
+export function isBacklogTooLarge(error: unknown): boolean {
+  return isNoRoom(error) && error.etcd!.text.startsWith(BACKLOG_TOO_LARGE)
+}
+
 /**
  * Adds the recipe and its remedy to a `no-space` error. Returns other errors unchanged.
  *
@@ -49,7 +54,7 @@ export function explainNoRoom(error: unknown, what: string, remedy: string): unk
   if (!hasCode(error, 'no-space') || error.etcd === undefined) return error
   const { etcd, outcomeUnknown, message, cause } = error
   const reason = isNoRoom(error) ? etcd.text.slice(BACKLOG_REFUSED.length) : message
-  const advice = etcd.text.startsWith(BACKLOG_TOO_LARGE) ? `${remedy} ` : ''
+  const advice = isBacklogTooLarge(error) ? `${remedy} ` : ''
   const text = `The store has no room for ${what}. ${advice}${reason}`
   return new ConclaveError('no-space', text, { cause, etcd, outcomeUnknown })
 }

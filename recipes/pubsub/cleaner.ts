@@ -23,14 +23,11 @@ import {
   parseRevision,
   type TopicStore,
 } from './topic-store.js'
+import { type CountSpare, countExpired, trim } from './trim.js'
 import { findUnreadFloor, getUnreadBytesMax } from './unread-limit.js'
 
-/** Upper bound on deletions per transaction, in a cleanup that was not claimed. */
+/** Upper bound on deletions per transaction, unless the cleanup has to keep up with all publishers. */
 const BATCH_MAX = 100
-/** The same in a claimed cleanup, which has to keep up with all publishers, or far over the count. */
-const LARGE_BATCH_MAX = 1_000
-/** With a longer name, the keys of a large batch may not fit into a request. */
-const NAME_BYTES_MAX = 512
 /** Upper bound on transactions per cleanup. */
 const ROUNDS_MAX = 50
 /** Upper bound on the messages between two attempts to claim a cleanup. */
@@ -42,6 +39,8 @@ export class Cleaner {
   static readonly #cleanups = new CallMerger<Cleaner, Floor | undefined>((all) =>
     all[0]!.#clean([...new Set(all)]),
   )
+  /** The same for the messages that the store has refused. */
+  static readonly #trims = new CallMerger<() => Promise<boolean>, boolean>((all) => all[0]!())
   readonly #store: TopicStore
   readonly #ownRule: RetentionRule | undefined
   readonly #keys: ReturnType<TopicStore['cleanupKeys']>
@@ -58,8 +57,8 @@ export class Cleaner {
   #lastDueMs = Number.NEGATIVE_INFINITY
   /** A claim fails if another one was made after this revision. */
   #claimRevision = 0
-  /** Whether the store has refused a message. The next cleanup is not left to another process. */
-  #needsRoom = false
+  /** Whether the last cleanup has left messages that must go. */
+  #isBehind = false
   /** Whether the last cleanup found that other processes publish too. */
   #isShared = false
   /** The floor and the number of messages that the topic would have without other publishers. */
@@ -87,21 +86,20 @@ export class Cleaner {
     this.#expected.count++
     if (this.#uncovered.push(revision) > this.#uncoveredMax + 1) this.#uncovered.shift()
     const isAgeDue = this.#store.client.clock.now() - this.#lastDueMs >= this.#rule.ageMs / 10
-    const isDue = isAgeDue || this.#isSizeDue
+    const isDue = isAgeDue || this.#isSizeDue || this.#isBehind
     // An earlier cleanup may have kept messages that are too old or too large by now.
     if (isDue) this.#claimRevision = revision
     return --this.#publishesUntilDue < 0 || isDue
   }
 
   /**
-   * Runs a cleanup or, unless it needs room, leaves it to another process. After a failure, the next
+   * Runs a cleanup, or leaves it to another process. After a failure, the next
    * message makes it due again.
    *
    * @returns the floor, if it was read. Never rejects.
    */
-  async clean(needsRoom: boolean): Promise<Floor | undefined> {
-    const { client, name } = this.#store
-    this.#needsRoom ||= needsRoom
+  async clean(): Promise<Floor | undefined> {
+    const { client } = this.#store
     this.#publishesUntilDue = this.#uncoveredMax
     this.#lastDueMs = client.clock.now()
     try {
@@ -112,17 +110,53 @@ export class Cleaner {
       return floor
     } catch (error) {
       this.#publishesUntilDue = 0
-      if (isTransient(error)) return undefined
-      this.#failureReporter ??= new FailureReporter(client, `Dropping old messages of '${name}'`)
-      this.#failureReporter.reportSingleFailure(error)
+      this.#reportFailure(error)
       return undefined
     }
   }
 
+  /**
+   * Drops what the topic has given up since the store began to refuse its messages. Returns whether
+   * there was any. Never rejects.
+   *
+   * @param isTooLarge whether the topic itself is the cause. Otherwise the call spares all that
+   *   publishing would have left, and applies no retention that is shorter than the stored one.
+   */
+  makeRoom(isTooLarge: boolean): Promise<boolean> {
+    const { client } = this.#store
+    const countSpare: CountSpare = (listing) => {
+      const count = (rule: RetentionRule | undefined) =>
+        countExpired(listing, rule, client.clock.wall(), isTooLarge ? 1 : 1.05)
+      const own = count(this.#ownRule ?? listing.retention)
+      return isTooLarge ? own : Math.min(own, count(listing.retention))
+    }
+    const id = `${isTooLarge} ${this.#keys.claim}`
+    return Cleaner.#trims.add(client, id, () => this.#trim(countSpare))
+  }
+
+  /** Drops the messages that only a deleted cursor has kept. Never rejects. */
+  async dropUnneeded(): Promise<void> {
+    if (this.#ownRule === undefined)
+      await this.#trim((listing) => (listing.retention ? 0 : countExpired(listing, undefined, 0)))
+  }
+
+  #trim(countSpare: CountSpare): Promise<boolean> {
+    return trim(this.#store, countSpare).catch((error: unknown) => {
+      this.#reportFailure(error)
+      return false
+    })
+  }
+
+  #reportFailure(error: unknown): void {
+    if (isTransient(error)) return
+    const { client, name } = this.#store
+    this.#failureReporter ??= new FailureReporter(client, `Dropping old messages of '${name}'`)
+    this.#failureReporter.reportSingleFailure(error)
+  }
+
   async #clean(all: readonly Cleaner[]): Promise<Floor | undefined> {
-    const needsRoom = all.some((one) => one.#needsRoom)
-    const mayShare = this.#uncoveredMax > 0 && !needsRoom
-    for (const one of all) one.#needsRoom = false
+    const mayShare = this.#uncoveredMax > 0
+    for (const one of all) one.#isBehind = false
     const hasRoom = () => all.every((one) => one.#uncovered.length <= one.#uncoveredMax)
     // After the store was replaced, these revisions may be higher than the current one.
     const newestRevision = Math.max(0, ...this.#uncovered)
@@ -134,18 +168,14 @@ export class Cleaner {
     }
     listing ??= await this.#listOwnShare(all)
     await this.#syncRule(all, listing.retention)
-    const isLarge =
-      (isClaimed || listing.count > this.#rule.count + LARGE_BATCH_MAX) &&
-      Buffer.byteLength(this.#store.name) <= NAME_BYTES_MAX
+    const { batchMax } = this.#store
+    const isLarge = isClaimed || listing.count > this.#rule.count + batchMax
     let unreadFloor: Promise<number> | undefined
-    const findLimit = () => (unreadFloor ??= this.#findUnreadFloor(all, listing, needsRoom))
-    const { floor, isDone } = await this.#drop(
-      listing,
-      isLarge ? LARGE_BATCH_MAX : BATCH_MAX,
-      findLimit,
-    )
+    const findLimit = () => (unreadFloor ??= this.#findUnreadFloor(all, listing))
+    const { floor, isDone } = await this.#drop(listing, isLarge ? batchMax : BATCH_MAX, findLimit)
     if (unreadFloor === undefined) for (const one of all) one.#unreadCount = 0
     this.#expected.floorRevision = floor.revision
+    for (const one of all) one.#isBehind = !isDone
     if (!isDone) return floor
     for (const one of all) one.#cover(Math.max(listing.revision, newestRevision))
     if (isClaimed) await this.#recordCovered(listing.revision)
@@ -172,14 +202,10 @@ export class Cleaner {
   }
 
   /** Returns the revision up to which unread messages must go. Measures after a twentieth of growth. */
-  async #findUnreadFloor(
-    all: readonly Cleaner[],
-    { count }: CleanupListing,
-    needsRoom: boolean,
-  ): Promise<number> {
+  async #findUnreadFloor(all: readonly Cleaner[], { count }: CleanupListing): Promise<number> {
     const hasGrown = count > 1.05 * this.#unreadCount || all.some((one) => one.#isSizeDue)
-    if (!hasGrown && !needsRoom) return 0
-    const { revision, keptCount } = await findUnreadFloor(this.#store, needsRoom)
+    if (!hasGrown) return 0
+    const { revision, keptCount } = await findUnreadFloor(this.#store)
     for (const one of all) {
       one.#unreadCount = keptCount > DEFAULT_RETENTION.count ? keptCount : 0
       one.#addedBytes = 0

@@ -1,4 +1,4 @@
-/** `ready()` and `listen()`: nothing is missed after them, and a listener outlasts failures. */
+/** How `ready()` and `listen()` fail and end. test/recipes/topic-model checks what they deliver. */
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { ConclaveError } from '../../client/index.js'
@@ -32,42 +32,6 @@ const refuseReads = () =>
   jest.spyOn(a.app.client, 'txn').mockImplementation(() => {
     throw new ConclaveError('permission-denied', 'Refused.')
   })
-
-test.each(['new', 'oldest', 'revision', 'cursor'] as const)(
-  'a subscription from %s misses nothing after ready()',
-  async (start) => {
-    const [revision] = await publish(0)
-    const from = start === 'revision' ? revision! : start === 'cursor' ? reader.cursor('c') : start
-    const subscription = reader.subscribe({ from })
-    await sim.settle(subscription.ready())
-    await publish(1, 2)
-    while (seen.at(-1) !== 2) note((await sim.settle(subscription.next())).value!)
-    expect(seen).toEqual(start === 'new' ? [1, 2] : [0, 1, 2])
-    await sim.settle(subscription.ready())
-  },
-)
-
-test('ready() rejects if the subscription ends or fails', async () => {
-  const codeOf = async (call: Promise<unknown>) => (await sim.failure(call)).code
-  const spy = refuseReads()
-  expect(await codeOf(reader.subscribe({ from: 'oldest' }).ready())).toBe('permission-denied')
-  expect(await codeOf(reader.listen(note, { from: 1 }))).toBe('permission-denied')
-  spy.mockRestore()
-  sim.cut(a.worker)
-  const [unused, left, controller] = [reader.subscribe(), reader.subscribe(), new AbortController()]
-  await unused.return()
-  const calls = [unused, left, reader.subscribe({ signal: controller.signal }), reader.subscribe()]
-    .map((one) => one.ready())
-    .concat(reader.listen(note).then(() => {}))
-    .map((call) => call.catch(({ code }) => code))
-  await sim.run(1_000)
-  await left.return()
-  controller.abort()
-  await sim.settle(calls[2]!)
-  await sim.settle(a.app.close())
-  const codes = await sim.settle(Promise.all(calls))
-  expect(codes).toEqual(['closed', 'closed', 'cancelled', 'closed', 'closed'])
-})
 
 test('a listener gets messages in order, through its own errors and an outage of 40 s', async () => {
   await sim.settle(
@@ -149,4 +113,34 @@ test('a signal stops a listener without an error', async () => {
   await sim.settle(reader.listen(handler, { from: 'oldest', signal: controller.signal }))
   await sim.run(5_000)
   expect([seen, sim.logged]).toEqual([[1], []])
+})
+
+test('a subscription that is aborted before its first read delivers nothing', async () => {
+  const controller = new AbortController()
+  await publish(1)
+  const subscription = reader.subscribe({ from: 'oldest', signal: controller.signal })
+  await sim.run(1_000)
+  controller.abort()
+  expect((await sim.failure(subscription.next())).code).toBe('cancelled')
+})
+
+test('a listener whose acknowledgements are refused reports that, and goes on', async () => {
+  const from = reader.cursor('c')
+  await sim.settle(reader.listen(note, { from }))
+  void a.worker.injectFault('Txn', 'refused')
+  const [, last] = await publish(1, 2)
+  await sim.run(2_000)
+  expect([seen, await sim.settle(from.position())]).toEqual([[1, 2], last])
+  expect(sim.logged.join()).toMatch(/Listening to 'conclave\/topics\/t' failed/)
+})
+
+test('a message that keeps failing is repeated less and less often, and delays no closing', async () => {
+  const handler = (message: { value: number }) => Promise.reject(new Error(`${note(message)}`))
+  await sim.settle(reader.listen(handler, { from: reader.cursor('c') }))
+  await publish(1, 2)
+  await sim.run(60_000)
+  expect(new Set(seen)).toEqual(new Set([1]))
+  expect(seen.length).toBeGreaterThan(12)
+  expect(seen.length).toBeLessThan(32)
+  expect(await sim.time(a.app.close())).toBeLessThan(1_000)
 })

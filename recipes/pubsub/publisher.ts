@@ -15,10 +15,11 @@ import { type Compare, ConclaveError, compare, op } from '../../client/index.js'
 import { applyJitter, ClientMap, sleep } from '../../client/internal.js'
 import { DifferingOptions } from '../core/checks/differing-options.js'
 import { hasCode, isOutcomeUnknown, isTransient } from '../core/errors.js'
-import { explainNoRoom, markBacklog } from '../core/no-room.js'
+import { explainNoRoom, isBacklogTooLarge, markBacklog } from '../core/no-room.js'
 import { findTurn } from '../core/outage/write-line.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { Cleaner } from './cleaner.js'
+import type { Cleaner } from './cleaner.js'
+import { findPendingStarts } from './ready-subscription.js'
 import type { RetentionRule } from './retention.js'
 import { type Floor, parseFloor, type TopicStore } from './topic-store.js'
 
@@ -28,8 +29,6 @@ const RETRY_MS = 50
  * round trip. The next request then has no condition on the floor, and cannot be retried.
  */
 const PASSES_MAX = 2
-/** Upper bound on the cleanups for one message. Each halves what the topic keeps for cursors. */
-const ROOM_CLEANUPS_MAX = 20
 /** Upper bound on the pending calls of one client for one topic. */
 const PENDING_CALLS_MAX = 100_000
 
@@ -68,9 +67,9 @@ export class Publisher {
   /** Revision of the store in the last response. */
   #revision = 0
 
-  constructor(store: TopicStore, rule: RetentionRule | undefined) {
+  constructor(store: TopicStore, rule: RetentionRule | undefined, cleaner: Cleaner) {
     this.#store = store
-    this.#cleaner = new Cleaner(store, rule)
+    this.#cleaner = cleaner
     this.#retention = rule && `the retention { count: ${rule.count}, ageMs: ${rule.ageMs} }`
   }
 
@@ -95,6 +94,7 @@ export class Publisher {
     }
     if (this.#retention !== undefined) retentions.record(client, name, this.#retention)
     calls.count++
+    const starts = findPendingStarts(this.#store)
     let message: Message | undefined
     try {
       await turn
@@ -102,6 +102,7 @@ export class Publisher {
       const previousKey = calls.sentCount++ > 0 ? calls.lastKey : undefined
       calls.lastKey = this.#store.createMessageKey(Buffer.byteLength(value))
       message = { key: calls.lastKey, value, previousKey }
+      if (starts !== undefined) await waiting.race(starts, 0)
       const publisher = calls.publisher.#retention === this.#retention ? calls.publisher : this
       return await publisher.#publishWithRoom(message, waiting)
     } finally {
@@ -111,17 +112,18 @@ export class Publisher {
   }
 
   async #publishWithRoom(message: Message, waiting: WaitContext): Promise<number> {
-    for (let cleanups = 0; ; cleanups++) {
-      const before = this.#floor?.revision ?? 0
+    for (let isRetry = false; ; isRetry = true) {
       try {
         return await this.#publishOnce(message, waiting)
       } catch (error) {
-        if (hasCode(error, 'no-space') && cleanups < ROOM_CLEANUPS_MAX) {
-          await this.#clean(true, waiting)
-          if ((this.#floor?.revision ?? 0) > before) continue
+        // Only new messages cause cleanups, so a topic without room would otherwise never shrink.
+        if (hasCode(error, 'no-space') && !isRetry) {
+          const freeing = this.#cleaner.makeRoom(isBacklogTooLarge(error))
+          if (await waiting.race(freeing, 0).catch(() => false)) continue
         }
         const what = `more messages in the topic '${this.#store.name}'`
-        throw explainNoRoom(error, what, 'Lower its retention.count or retention.ageMs.')
+        const remedy = "Lower its retention, or forget the cursors that 'conclave doctor' names."
+        throw explainNoRoom(error, what, remedy)
       }
     }
   }
@@ -151,7 +153,7 @@ export class Publisher {
         )
         if (typeof result === 'number') {
           if (this.#cleaner.recordMessage(result, Buffer.byteLength(message.value)))
-            await this.#clean(false, waiting)
+            await this.#clean(waiting)
           return result
         }
         // A retry fails only for its condition on the floor, so earlier requests can no longer be
@@ -200,8 +202,8 @@ export class Publisher {
   }
 
   /** Waits for this publisher's own cleanup, so that it cannot outrun it. */
-  async #clean(needsRoom: boolean, waiting: WaitContext): Promise<void> {
-    const cleanup = this.#cleaner.clean(needsRoom).then((floor) => {
+  async #clean(waiting: WaitContext): Promise<void> {
+    const cleanup = this.#cleaner.clean().then((floor) => {
       this.#floor = floor ?? this.#floor
     })
     // The message is published, so the call succeeds even if its time is up.

@@ -46,33 +46,6 @@ function follow({ topic }: { topic: Topic<string> }, options: SubscribeOptions =
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
 
 describe('a subscriber', () => {
-  test('receives new messages in order, like every other subscriber', async () => {
-    const [a, b] = [user('a'), user('b')]
-    await publish(a, 'before')
-    const readers = [follow(a), follow(b)]
-    await sim.run(100)
-    const revisions = await sim.settle(
-      Promise.all(numbers(20).map((i) => (Number(i) % 2 ? a : b).topic.publish(i))),
-    )
-    await sim.run(100)
-    const [first, second] = readers.map(({ received }) => received)
-    expect(first!.map(({ revision }) => revision)).toEqual(revisions.sort((x, y) => x - y))
-    expect(second!.map(({ value }) => value)).toEqual(first!.map(({ value }) => value))
-    expect(first!.every(({ missed }) => missed === undefined)).toBe(true)
-  })
-
-  test('starts with the oldest message or at a revision, and continues with new ones', async () => {
-    const a = user('a')
-    const revisions = await publish(a, ...numbers(30))
-    const all = follow(a, { from: 'oldest' })
-    const some = follow(a, { from: revisions[20]! })
-    await sim.run(100)
-    await publish(a, 'new')
-    await sim.run(100)
-    expect(all.values()).toEqual([...numbers(30), 'new'])
-    expect(some.values()).toEqual([...numbers(30).slice(20), 'new'])
-  })
-
   test('receives all messages after a disconnection and a compaction', async () => {
     const [a, b] = [user('a'), user('b')]
     const reader = follow(a)
@@ -169,18 +142,6 @@ describe('a cursor', () => {
     expect(await sim.settle(cursor.position())).toBe(0)
   })
 
-  test('shows its subscriber which messages were dropped after its position', async () => {
-    const a = user('a', { retention: { count: 2 } })
-    const cursor = a.topic.cursor('billing')
-    const [first] = await publish(a, 'x')
-    await sim.settle(cursor.ack({ revision: first! }))
-    await publish(a, ...numbers(4))
-    const reader = follow(a, { from: cursor })
-    await sim.run(100)
-    expect(reader.values()).toEqual(['2', '3'])
-    expect(reader.received[0]!.missed?.from).toBe(first! + 1)
-  })
-
   test('is stored even if the response to ack() is lost', async () => {
     const a = user('a')
     const cursor = a.topic.cursor('billing')
@@ -233,14 +194,6 @@ describe('the retention', () => {
 })
 
 describe('a call to publish', () => {
-  test('publishes the message only once if the response is lost', async () => {
-    const a = user('a')
-    await publish(a, 'warm')
-    void a.worker.injectFault('Txn', 'answerLost')
-    await publish(a, 'x')
-    expect(await sim.settle(a.topic.length())).toBe(2)
-  })
-
   test('publishes the message only once if a delayed request arrives after the message was dropped', async () => {
     const a = user('a', { retention: { count: 2 } })
     await publish(a, 'warm')

@@ -34,10 +34,16 @@ import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { runRequests } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { Cleaner } from './cleaner.js'
 import { Listener, type TopicHandler, type TopicListener } from './listener.js'
 import { Publisher } from './publisher.js'
-import { addReady, type TopicSubscription } from './ready-subscription.js'
+import {
+  createAbortError,
+  startSubscription,
+  type TopicSubscription,
+} from './ready-subscription.js'
 import { type Retention, readRetention } from './retention.js'
 import {
   type OnRefusal,
@@ -73,7 +79,8 @@ export interface SubscribeOptions {
   /**
    * Where to start. Default: `new`.
    *
-   * - `new`: messages published after `ready()` or `listen()` has resolved, and perhaps a few before.
+   * - `new`: messages that this client publishes after the call, those that others publish after
+   *   `ready()` or `listen()` has resolved, and perhaps a few before.
    * - `oldest`: all messages that the topic still has.
    * - a revision: messages published at this revision or later.
    * - a cursor: messages after the last acknowledged one; all messages if there is none. The
@@ -114,6 +121,7 @@ export class Topic<Out, In = Out> {
   readonly name: string
   readonly #store: TopicStore
   readonly #codec: ValueCodec<Out, In>
+  readonly #cleaner: Cleaner
   readonly #publisher: Publisher
   readonly #buffer: OutageBuffer
   readonly #owner: Owner | undefined
@@ -143,7 +151,8 @@ export class Topic<Out, In = Out> {
     this.#store = new TopicStore(client, name)
     // Without a codec, `In` and `Out` are JSON values.
     this.#codec = codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
-    this.#publisher = new Publisher(this.#store, rule)
+    this.#cleaner = new Cleaner(this.#store, rule)
+    this.#publisher = new Publisher(this.#store, rule, this.#cleaner)
     this.#owner = owner
     this.#buffer = owner?.buffer ?? getClientBuffer(client)
     this.#pending = new PendingWork(client, name)
@@ -153,6 +162,8 @@ export class Topic<Out, In = Out> {
    * Publishes a message, exactly once even if requests are retried. The messages of one client are
    * published in the order of its calls, except one that fails with `outcome-unknown`.
    *
+   * It first waits until the earlier subscriptions of this client to the topic are ready.
+   *
    * If old messages cannot be dropped, for example without permission, the call succeeds and logs a
    * warning. The next one tries again.
    *
@@ -161,7 +172,7 @@ export class Topic<Out, In = Out> {
    *
    * @returns the revision of the message: its position in the order of all messages.
    * @throws {ConclaveError} `request-too-large`: the value exceeds 1 MiB, and nothing was sent;
-   *   `no-space`: the topic needs as much of the store's quota as is still free;
+   *   `no-space`: the store has no room for it. No message within the retention is dropped;
    *   `outcome-unknown`: the cluster did not respond in time, and the message may have been
    *   published; `too-many-requests`: too many calls wait for the cluster;
    *   `cancelled`, `permission-denied`, ….
@@ -183,8 +194,8 @@ export class Topic<Out, In = Out> {
   }
 
   /**
-   * Receives messages until the caller ends the iteration. `return()` ends it at once, even while
-   * `next()` is pending. A slow subscriber buffers a bounded number of messages.
+   * Starts to receive messages, until the caller ends the iteration. `return()` ends it at once, even
+   * while `next()` is pending. A slow subscriber buffers a bounded number of messages.
    *
    * @throws {ConclaveError} `invalid-argument`, synchronously; during the iteration `cancelled`,
    *   `closed`, `permission-denied`, ….
@@ -198,7 +209,12 @@ export class Topic<Out, In = Out> {
    * coordinator is closed. Resolves when {@link TopicSubscription.ready} would.
    *
    * From then on, it outlasts every failure. It logs gaps, refusals and the errors of the handler, and
-   * reports them as problems of its coordinator. A message whose handler throws is not repeated.
+   * reports them as problems of its coordinator.
+   *
+   * With a cursor, it acknowledges a message when the handler returns and its signal has not aborted.
+   * While the handler throws, it repeats the message after a delay that doubles from 100 ms to 5 s.
+   * It skips a message that cannot be decoded, or whose handler throws an `UnrecoverableError`.
+   * Without a cursor, no message is repeated.
    *
    * @throws {ConclaveError} `invalid-argument`, `cancelled`, `closed`, `permission-denied`, ….
    * @example
@@ -209,13 +225,17 @@ export class Topic<Out, In = Out> {
   async listen(handler: TopicHandler<Out>, options: SubscribeOptions = {}): Promise<TopicListener> {
     checkHandler(handler)
     const subscribe = (onRefusal: OnRefusal) => this.#subscribe(options, onRefusal)
-    const listener = new Listener(this, this.#owner, subscribe)
-    await listener.start(handler, options.signal).catch(this.#owner?.rethrow)
+    const { from, signal } = this.#readOptions(options)
+    const listener = new Listener<Out>(
+      this,
+      this.#owner,
+      from instanceof TopicCursor ? from : undefined,
+    )
+    await listener.start(subscribe, handler, signal).catch(this.#owner?.rethrow)
     return listener
   }
 
-  /** @param onRefusal undefined unless it is for a listener. */
-  #subscribe(options: SubscribeOptions, onRefusal: OnRefusal | undefined): TopicSubscription<Out> {
+  #readOptions(options: SubscribeOptions) {
     checkOptionNames(options, SUBSCRIBE_NAMES)
     const { from = 'new', signal } = options
     const isNamed = from === 'new' || from === 'oldest' || from instanceof TopicCursor
@@ -223,11 +243,17 @@ export class Topic<Out, In = Out> {
       throw invalidArgument(
         `from must be 'new', 'oldest', a revision or a cursor, not ${describeValue(from)}.`,
       )
+    return { from, signal }
+  }
+
+  /** @param onRefusal undefined unless it is for a listener. */
+  #subscribe(options: SubscribeOptions, onRefusal: OnRefusal | undefined): TopicSubscription<Out> {
+    const { from, signal } = this.#readOptions(options)
+    const end = () => void subscription.return()
     const listed = Promise.withResolvers<void>()
     const hooks = { onListed: listed.resolve, onRefusal }
     const messages = leavable(signal, (leaving) => this.#messages(from, leaving, end, hooks))
-    const subscription = addReady(this.name, messages, listed.promise)
-    const end = () => void subscription.return()
+    const subscription = startSubscription(this, messages, listed.promise, signal)
     return subscription
   }
 
@@ -239,7 +265,7 @@ export class Topic<Out, In = Out> {
    * @throws {ConclaveError} `invalid-argument`.
    */
   cursor(subscriber: string): TopicCursor {
-    return new TopicCursor(this.client, this.#store.cursorKey(subscriber), this.#store.floorKey)
+    return new TopicCursor(this.#store, this.#store.cursorKey(subscriber), this.#cleaner)
   }
 
   /** Returns the number of messages that the topic still has. */
@@ -279,8 +305,7 @@ export class Topic<Out, In = Out> {
     const shouldStop = () => signal.aborted || this.client.closed
     const revision = await retryUntilSettled(this.client, shouldStop, read, signal)
     if (revision !== undefined) return revision
-    const message = `The subscription to the topic '${this.name}' was aborted.`
-    throw new ConclaveError('cancelled', message, { cause: signal.reason })
+    throw createAbortError(this.name, signal)
   }
 }
 
@@ -305,6 +330,7 @@ export class TopicCursor {
   readonly #client: Keyspace
   readonly #key: string
   readonly #floorKey: string
+  readonly #cleaner: Cleaner
   readonly #pending: PendingWork
 
   static {
@@ -312,12 +338,13 @@ export class TopicCursor {
   }
 
   /** @internal */
-  constructor(client: Keyspace, key: string, floorKey: string) {
+  constructor(store: TopicStore, key: string, cleaner: Cleaner) {
     checkInternalCall(typeof key === 'string', 'TopicCursor', 'topic.cursor()')
-    this.#client = client
+    this.#client = store.client
     this.#key = key
-    this.#floorKey = floorKey
-    this.#pending = new PendingWork(client, key)
+    this.#floorKey = store.floorKey
+    this.#cleaner = cleaner
+    this.#pending = new PendingWork(store.client, key)
   }
 
   /** @internal Stores the cursor if it is new. Returns the first revision to deliver. */
@@ -334,7 +361,7 @@ export class TopicCursor {
       // The subscriber can still read, and `ack` reports the refusal.
       if (!hasCode(error, 'no-space') && !hasCode(error, 'permission-denied')) throw error
     })
-    return 0
+    return parseFloor(floor).revision + 1
   }
 
   /** Returns the revision of the last acknowledged message, or 0. */
@@ -375,9 +402,21 @@ export class TopicCursor {
     )
   }
 
-  /** Deletes the cursor, so that the topic no longer keeps messages for it. */
+  /**
+   * Deletes the cursor, and drops the messages that the topic has kept only for it. Close its
+   * subscribers first, since an acknowledgement stores it again.
+   *
+   * If the messages cannot be dropped in time, or without the permission to publish, the call still
+   * succeeds, and a publisher drops them later.
+   */
   async forget(options: RequestOptions = {}): Promise<void> {
-    await this.#client.kv.delete(this.#key, options)
+    checkObject(options, 'options', '{ timeoutMs: 5000 }')
+    const { signal, timeoutMs } = options
+    const info = { label: `the deletion of the cursor '${this.#key}'` }
+    await runRequests(this.#client, info, { signal, timeoutMs }, async (waiting) => {
+      await this.#client.kv.delete(this.#key, options)
+      await waiting.race(this.#cleaner.dropUnneeded(), 0).catch(() => {})
+    })
   }
 }
 recognizeCopies({ TopicCursor })

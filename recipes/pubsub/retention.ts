@@ -13,7 +13,7 @@ import {
 /** Which messages a topic keeps. */
 export interface Retention {
   /**
-   * How many of the newest messages to keep, from 1 to 100,000. Default: 1000.
+   * How many of the newest messages to keep, from 1 to 100,000. Default: 100,000.
    *
    * A topic can exceed it by about 5% for each publishing process, and by more during a burst.
    * Publishers pause to drop messages, so give a topic with many busy publishers at least 1000.
@@ -50,7 +50,7 @@ export function readRetention(retention: Retention = {}): RetentionRule | undefi
   checkObject(retention, 'retention', '{ count: 500 }')
   checkOptionNames(retention, RETENTION_NAMES)
   if (retention.count === undefined && retention.ageMs === undefined) return undefined
-  const { count = DEFAULT_RETENTION.count, ageMs = DEFAULT_RETENTION.ageMs } = retention
+  const { count = RETAINED_COUNT_MAX, ageMs = DEFAULT_RETENTION.ageMs } = retention
   checkInteger(count, 'retention.count', 1, RETAINED_COUNT_MAX)
   if (!(typeof ageMs === 'number' && ageMs >= AGE_MS_MIN))
     throw invalidArgument(

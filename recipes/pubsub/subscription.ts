@@ -69,6 +69,11 @@ export class TopicMessage<T> {
   get value(): T {
     return this.#kv.decode(this.#codec)
   }
+
+  /** @internal Returns the message, with the gap of one before it that was skipped. */
+  afterGap({ from, to }: MissedMessages): TopicMessage<T> {
+    return new TopicMessage(this.#kv, this.#codec, { from, to: this.missed?.to ?? to })
+  }
 }
 
 /** Gets a failure that is no outage. Returns the milliseconds until a retry, or false to fail. */
@@ -153,7 +158,9 @@ export class Subscription<T> {
       const { kvs, floor, revision } = listing
       this.#failureReporter.reportRecovery()
       this.#hooks.onListed()
-      if (this.#nextRevision > 0 && floor.revision >= this.#nextRevision)
+      // From here on, a subscriber that has asked for the oldest message can miss one too.
+      this.#nextRevision ||= floor.revision + 1
+      if (floor.revision >= this.#nextRevision)
         this.#recordMissed(this.#nextRevision, floor.revision)
       for (let i = 0; i < kvs.length; i += VALUES_AT_ONCE)
         yield* this.#readValues(kvs.slice(i, i + VALUES_AT_ONCE))

@@ -35,6 +35,10 @@ import { parseRetention, type RetentionRule } from './retention.js'
 const REVISION_DIGITS = 16
 const WALL_DIGITS = 13
 const RANDOM_BYTES = 8
+/** Upper bound on the deletions in a transaction, and the same for a topic with a longer name. */
+const BATCH_MAX = 1_000
+const LONG_NAME_BATCH_MAX = 100
+const NAME_BYTES_MAX = 512
 const MESSAGE_KEY = /(\d{13})-([0-9a-f]+)$/
 
 /** The revision up to which messages have been dropped. */
@@ -86,6 +90,11 @@ export class TopicStore {
     this.retentionKey = `${name}/retention`
   }
 
+  /** How many messages one {@link drop} can delete, so that their keys fit into a request. */
+  get batchMax(): number {
+    return Buffer.byteLength(this.name) <= NAME_BYTES_MAX ? BATCH_MAX : LONG_NAME_BATCH_MAX
+  }
+
   /** Creates the key of a new message. */
   createMessageKey(valueBytes: number): string {
     const wall = String(Math.floor(this.client.clock.wall())).padStart(WALL_DIGITS, '0')
@@ -117,7 +126,7 @@ export class TopicStore {
   }
 
   /**
-   * Deletes the first messages of a listing, at most 2500, and returns the floor afterwards. They
+   * Deletes the first messages of a listing, at most {@link batchMax}, and returns the floor afterwards. They
    * are gone if it has reached the last of them. A cursor that is newer than the listing prevents that.
    */
   async drop(messages: readonly KeyValue[], listing: Listing): Promise<Floor> {
@@ -165,10 +174,10 @@ function toListing({ responses, revision }: TxnResult): Listing {
   return { kvs, more, count, floor: parseFloor(floor.kvs[0]), revision }
 }
 
-/** Returns the first revision that a cursor has to read; 0 for whichever message is the oldest. */
+/** Returns the first revision that a cursor has to read. What was dropped before its creation is no gap. */
 export function findCursorStart(cursor: KeyValue, floor: Floor): number {
   const acked = parseRevision(cursor)
-  return acked > 0 || floor.modRevision > cursor.createRevision ? acked + 1 : 0
+  return acked > 0 || floor.modRevision > cursor.createRevision ? acked + 1 : floor.revision + 1
 }
 
 /** Returns the size of a message's value in bytes, or 0 if its key does not have it. */

@@ -55,6 +55,7 @@ test.each([1, 4])('%i publishers keep what the slowest cursor has not read', asy
   expect(await peek(topic)).toMatchObject({ revision, missed: undefined })
   expect(await doctor(topic)).toEqual([expect.stringMatching(/far behind.*t\/cursor\/mailer/)])
   await sim.settle(topic.cursor('mailer').forget())
+  expect(await length(topic)).toBe(1_000)
   await publish(publishers, 600)
   expect(await length(topic)).toBeLessThanOrEqual(1_000 + 50 * count)
   expect(await doctor(topic)).toEqual([])
@@ -108,12 +109,40 @@ test('a forgotten cursor takes only a sixteenth of a small quota', async () => {
   await sim.settle(new Queue(topic.client, 'q').enqueue('x'.repeat(MiB / 2)))
 })
 
-test('unread messages go when space runs out, so that publishers and locks go on', async () => {
+test('a refused message drops nothing that is unread, and forget() works in a full store', async () => {
   const topic = await start(16 * MiB)
   await peek(topic)
-  for (let i = 0; i < 10; i++) await sim.settle(topic.client.kv.put(`${i}`, 'x'.repeat(MiB)))
-  await publish([topic, open()], 4_000, 500)
-  expect(await length(topic)).toBeLessThan(3_000)
-  expect((await peek(topic))!.missed).toBeDefined()
+  await publish([topic], 1_400, 100)
+  const fill = (i: number) => sim.settle(topic.client.kv.put(`${i}`, 'x'.repeat(MiB / 4)))
+  const tryPublish = (one: Topic<string>) => sim.settle(one.publish('').catch(({ code }) => code))
+  for (let i = 0; (await tryPublish(topic)) !== 'no-space'; i++) await fill(i)
+  const before = await sim.keys()
+  expect(await tryPublish(open())).toBe('no-space')
+  expect(await sim.keys()).toEqual(before)
+  expect(before.length).toBeGreaterThan(1_400)
   await sim.settle(new Mutex(topic.client, 'm').using(() => {}))
+  await sim.settle(topic.cursor('mailer').forget())
+  expect(await length(topic)).toBe(1_000)
+})
+
+test('a lower retention makes room if the topic is too large, but not if other data is', async () => {
+  const topic = await start(MiB)
+  const shorter = open({ retention: { count: 2 } })
+  const tryPublish = (one: Topic<string>) =>
+    sim.settle(one.publish('x'.repeat(20_000)).catch(({ code }) => code))
+  while ((await tryPublish(topic)) !== 'no-space');
+  expect(await tryPublish(shorter)).toEqual(expect.any(Number))
+  expect(await length(topic)).toBe(2)
+  const other = (i: number) => new Topic<string>(topic.client, `other${i}`)
+  for (let i = 0; (await tryPublish(other(i))) !== 'no-space'; i++);
+  expect(await tryPublish(open({ retention: { count: 1 } }))).toBe('no-space')
+  expect(await length(topic)).toBe(2)
+})
+
+test('doctor names every forgotten cursor of a topic', async () => {
+  const topic = await start()
+  const revision = await sim.settle(topic.publish('first'))
+  for (let i = 0; i < 25; i++) await sim.settle(topic.cursor(`pod-${i}`).ack({ revision }))
+  await publish([open({ retention: { count: 1 } })], 2)
+  expect(await doctor(topic)).toHaveLength(25)
 })

@@ -1,7 +1,7 @@
 /** How much a topic without a retention keeps for its cursors. */
 
 import type { Keyspace } from '../../client/index.js'
-import { DEFAULT_RETENTION, RETAINED_COUNT_MAX } from './retention.js'
+import { RETAINED_COUNT_MAX } from './retention.js'
 import { parseValueBytes, type TopicStore } from './topic-store.js'
 
 const UNREAD_BYTES_MAX = 64 * 2 ** 20
@@ -22,12 +22,9 @@ export function getUnreadBytesMax(client: Keyspace): number {
 /**
  * Reads all keys of a topic. Returns the revision of the newest message that exceeds the limits, or 0,
  * and the number of messages after it.
- *
- * @param needsRoom whether to give up half of what only cursors keep.
  */
 export async function findUnreadFloor(
   store: TopicStore,
-  needsRoom: boolean,
 ): Promise<{ revision: number; keptCount: number }> {
   const { client, messages } = store
   const all: { revision: number; bytes: number }[] = []
@@ -39,6 +36,5 @@ export async function findUnreadFloor(
     bytes += all[count]!.bytes
     if (bytes > UNREAD_BYTES_MAX || bytes + count * MESSAGE_BYTES > getQuotaShare(client)) break
   }
-  if (needsRoom) count = Math.floor((count + DEFAULT_RETENTION.count) / 2)
   return { revision: all[count]?.revision ?? 0, keptCount: count }
 }

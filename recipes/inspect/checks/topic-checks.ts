@@ -1,4 +1,4 @@
-/** Reports the cursors of topics that are far behind. */
+/** Reports the cursors of topics that are far behind, and so take up space or have lost messages. */
 
 import type { KeyValue } from '../../../client/index.js'
 import { DEFAULT_RETENTION } from '../../pubsub/retention.js'
@@ -86,6 +86,6 @@ function toFinding(
     problem: 'cursor is far behind',
     detail: `The cursor '${name}' ${state}. Its key is ${keyString}.`,
     remedy:
-      "Start its subscriber. If that is gone for good, remove the cursor with 'conclave del <key>' or cursor.forget().",
+      "Start its subscriber. If that is gone for good, call cursor.forget(), which frees its messages at once. After 'conclave del <key>', a publisher does so later.",
   }
 }

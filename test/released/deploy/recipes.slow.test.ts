@@ -65,8 +65,43 @@ describeReleased('a Coordinator', () => {
       const take = async (one: typeof first) => (await one!.take()).remaining
       expect([await take(first), await take(second), await take(first)]).toEqual([3, 2, 1])
       await first!.setLimit({ ...rate, limit: 7 })
-      expect([await second!.tryAcquire(), await second!.tryAcquire()]).toEqual([true, false])
+      // The last release adds no permits to a limiter in use.
+      expect(await second!.available()).toBe(from === 'today' ? 4 : 1)
       expect(second!.limit).toBe(7)
+    })
+
+    test.each([{}, { burst: true }])(
+      'shares a limit that one version raises: %j',
+      async ({ burst }) => {
+        const apps = await startBoth()
+        const [today, other] = from === 'today' ? apps : [apps[1], apps[0]]
+        const open = (app: typeof today, limit: number) =>
+          app.limiter(['plan', `${burst}`], {
+            limit,
+            intervalMs: 86_400_000,
+            ...(burst && { burst: limit }),
+          })
+        await open(other, 10).take({ permits: 10 })
+        expect(await open(today, 30).take({ permits: 4 })).toMatchObject({ remaining: 16 })
+        const calls = Array.from({ length: 20 }, (_, i) => open(apps[i % 2]!, 30).tryAcquire())
+        expect((await Promise.all(calls)).filter(Boolean)).toHaveLength(16)
+        expect(await open(other, 10).tryAcquire()).toBe(false)
+      },
+    )
+
+    test('follows the retention and the cursor that this version has stored', async () => {
+      const apps = await startBoth()
+      const [today, other] = from === 'today' ? apps : [apps[1], apps[0]]
+      const topic = today.topic('week', { retention: { ageMs: 7 * 86_400_000 } })
+      const handled = Promise.withResolvers()
+      const listener = await topic.listen(handled.resolve, { from: topic.cursor('c') })
+      const revision = await topic.publish('first')
+      await handled.promise
+      await listener.close()
+      expect(await other.topic('week').cursor('c').position()).toBe(revision)
+      await other.topic('week').cursor('c').forget()
+      await Promise.all(Array.from({ length: 1_100 }, (_, i) => other.topic('week').publish(i)))
+      expect(await topic.length()).toBe(1_101)
     })
 
     test('shares a semaphore, a limiter, a configuration and a topic', async () => {
