@@ -71,8 +71,9 @@ export class CacheCatchUp {
     this.#forgottenServers++
   }
 
-  /** Reads the store's revision. Callers in the same turn of the event loop share one read. */
-  readStoreRevision(): Promise<number> {
+  /** Reads the store's revision. Callers in one turn share a read, which has the client's time limit. */
+  readStoreRevision(timeoutMs: number): Promise<number> {
+    if (timeoutMs > this.#connection.timeoutMs) return this.#fetchRevision({ timeoutMs })
     this.#pendingRead ??= new Promise((resolve) => {
       this.#connection.clock.soon(() => {
         this.#pendingRead = undefined
@@ -139,10 +140,10 @@ export class CacheCatchUp {
     if (isUnchanged) this.#handler.advance(header?.revision ?? 0)
   }
 
-  async #fetchRevision(): Promise<number> {
+  async #fetchRevision(options?: { readonly timeoutMs: number }): Promise<number> {
     const key = { key: this.#handler.wireRange.key, rangeEnd: EMPTY_BYTES }
     const request = createRangeRequest(key, { countOnly: true })
-    const { header } = await this.#calls.call(KV.range, request, 'read')
+    const { header } = await this.#calls.call(KV.range, request, 'read', options)
     return header?.revision ?? 0
   }
 

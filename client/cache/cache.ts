@@ -296,7 +296,11 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
     if (this.#endError !== undefined) throw this.#endError
     const clock = getRunningClock(this.#clock)
     const deadlineMs = clock.now() + timeoutMs
-    const revision = await this.#waiters.withTimeout(this.#readStoreRevision(), timeoutMs, signal)
+    const revision = await this.#waiters.withTimeout(
+      this.#readStoreRevision(timeoutMs),
+      timeoutMs,
+      signal,
+    )
     const remainingMs = Math.max(1, deadlineMs - clock.now())
     await this.waitFor(revision, { timeoutMs: remainingMs, ...(signal && { signal }) })
     return read()
@@ -307,8 +311,8 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
    * client knows whether the store has been replaced, since a revision of the old store means
    * nothing in the new one.
    */
-  async #readStoreRevision(): Promise<number> {
-    const revision = await this.#catchUp.readStoreRevision()
+  async #readStoreRevision(timeoutMs: number): Promise<number> {
+    const revision = await this.#catchUp.readStoreRevision(timeoutMs)
     await this.#store.waitUntilVerified()
     return revision
   }

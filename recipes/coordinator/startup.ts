@@ -3,6 +3,7 @@
 import { type Client, ConclaveError } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
 import { isTransient } from '../core/errors.js'
+import { resendWithinTimeout } from '../core/waiting/longer-timeout.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { waitForCluster } from '../core/waiting/time-limit.js'
 import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
@@ -71,7 +72,13 @@ export class Startup {
     const limited = withClientTimeout(this.#client, options)
     try {
       await runOperation(this.#client, { label: 'the cluster' }, limited, (waiting) =>
-        waiting.race(Promise.all([probe(waiting.signal), ...this.#pending.keys()]), 0),
+        waiting.race(
+          Promise.all([
+            resendWithinTimeout(waiting, options, () => probe(waiting.signal)),
+            ...this.#pending.keys(),
+          ]),
+          0,
+        ),
       )
     } catch (cause) {
       if (!isTransient(cause) || isCallerTimeout(cause, options.signal)) throw cause

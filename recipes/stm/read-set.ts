@@ -22,6 +22,7 @@ import {
   type OpResult,
   op,
   type Range,
+  type RequestOptions,
 } from '../../client/index.js'
 import type { IsolationLevel } from './isolation.js'
 import { keyRange, keyToText } from './key-range.js'
@@ -76,7 +77,7 @@ const BATCH_MAX = 100
 export class ReadSet {
   readonly #client: Keyspace
   readonly #level: IsolationLevel
-  readonly #signal: AbortSignal
+  readonly #request: RequestOptions
   readonly #prefetch: Prefetch | undefined
   readonly #pending: PendingCommits | undefined
   /** The commit whose result is read instead of the store. */
@@ -101,12 +102,12 @@ export class ReadSet {
   constructor(
     client: Keyspace,
     level: IsolationLevel,
-    signal: AbortSignal,
+    request: RequestOptions,
     { prefetch, pending }: ReadBase = {},
   ) {
     this.#client = client
     this.#level = level
-    this.#signal = signal
+    this.#request = request
     this.#prefetch = prefetch
     this.#pending = pending
     this.#position = prefetch?.position
@@ -317,7 +318,7 @@ export class ReadSet {
       const { responses, revision } = await this.#client
         .txn()
         .then(...targets.map(({ keys }) => op.get(keys, at)))
-        .commit({ signal: this.#signal })
+        .commit(this.#request)
       if (this.#level.pinsRevision) this.#revision ??= revision
       return responses.map(getKeyValues)
     } catch (error) {

@@ -44,6 +44,7 @@ import {
 } from '../core/commits/confirmed-commits.js'
 import { FailureReporter } from '../core/failure-reporter.js'
 import { PendingWork } from '../core/pending/pending-work.js'
+import { hasLongerTimeout, resendWithinTimeout } from '../core/waiting/longer-timeout.js'
 import { runOperation } from '../core/waiting/operation.js'
 import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
 import { Contention, MARK_PREFIX } from './contention.js'
@@ -182,6 +183,8 @@ class TransactionRunner<T> {
   readonly #level: IsolationLevel
   readonly #attemptsMax: number
   readonly #opsMax: number
+  /** The caller's time limit, if it is longer than that of a single request. */
+  readonly #timeoutMs: number | undefined
   readonly #markPrefix: string | false | undefined
   readonly #onConflict: ((attempt: number) => void) | undefined
   readonly #lock: KeyedLock
@@ -203,6 +206,7 @@ class TransactionRunner<T> {
     this.#level = ISOLATION_LEVELS[options.isolation ?? 'serializable-snapshot']
     this.#attemptsMax = options.attemptsMax ?? ATTEMPTS_MAX
     this.#opsMax = options.opsMax ?? OPS_MAX
+    this.#timeoutMs = hasLongerTimeout(client, options) ? options.timeoutMs : undefined
     this.#markPrefix = options.markPrefix
     this.#onConflict = options.onConflict
     this.#lock = new KeyedLock(client, 'advisory')
@@ -267,7 +271,8 @@ class TransactionRunner<T> {
     let base: ReadBase = { prefetch, pending: this.#findPendingCommits() }
     try {
       for (let reruns = 0; ;) {
-        const reads = new ReadSet(this.#client, this.#level, this.#waiting.signal, base)
+        const request = { signal: this.#waiting.signal, timeoutMs: this.#timeoutMs }
+        const reads = new ReadSet(this.#client, this.#level, request, base)
         const writes = new WriteSet()
         const run = await this.#tryBody(reads, writes)
         if (run === undefined || (reads.isAssumed && writes.size === 0)) {
@@ -361,7 +366,10 @@ class TransactionRunner<T> {
     const { conditions } = transaction
     const hasRoom = Math.max(conditions.length, writes.size) + MARKER_OPS < this.#opsMax
     const contended = hasRoom && conditions.length > 0 ? writes.keys : undefined
-    const send = (spec: TransactionSpec) => this.#sendCommit(spec)
+    const send = (spec: TransactionSpec) =>
+      resendWithinTimeout(this.#waiting, { timeoutMs: this.#timeoutMs }, () =>
+        this.#sendCommit(spec),
+      )
     const committing = this.#contention?.commit(transaction, contended, send) ?? send(transaction)
     const pending = this.#findPendingCommits()
     const settle = pending?.add(
