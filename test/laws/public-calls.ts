@@ -9,9 +9,10 @@ const ENTRY_POINTS = ['client/index.ts', 'recipes/index.ts']
  * Returns the exported functions, and the methods of all objects that a program receives: as an
  * instance of an exported class, as a result, in a property, or as an argument of its callback.
  *
+ * @param onNumber gets each number that a program can pass, such as `Retention.count` or `Latch(count)`.
  * @returns for names such as `stm` and `Queue.enqueue`, the properties of their last parameter.
  */
-export function listPublicCalls(): Map<string, Set<string>> {
+export function listPublicCalls(onNumber?: (name: string) => void): Map<string, Set<string>> {
   const api = new API({ cwd: resolve('.') })
   const openProjects = [resolve('scripts/tsconfig.package.json')]
   const { checker, program } = api.createSnapshot({ openProjects }).getProjects()[0]!
@@ -27,6 +28,8 @@ export function listPublicCalls(): Map<string, Set<string>> {
     !symbol.getJsDocTags(checker).some((tag) => tag.name === 'internal') &&
     !/^(private|protected) /.test(symbol.declarations[0]!.resolve()!.getText())
   const listProperties = (type: Type) => (type.isObjectType() ? type.getProperties() : [])
+  const isNumber = (symbol: TsSymbol) =>
+    listParts(typeOf(symbol)).some((part) => checker.typeToString(part) === 'number')
 
   /** @param isPassed whether the program provides the value, and conclave calls it. */
   function visitMember(symbol: TsSymbol, name: string, isPassed: boolean): void {
@@ -37,6 +40,10 @@ export function listPublicCalls(): Map<string, Set<string>> {
       const parameters = signatures.flatMap((one) => one.getParameters().slice(-1)).map(typeOf)
       const options = parameters.flatMap(listParts).flatMap(listProperties)
       calls.set(name, new Set(options.map((one) => one.name)))
+    }
+    if (onNumber && isPassed && isNumber(symbol)) {
+      const owner = symbol.declarations[0]!.resolve()!.parent as { name?: { text: string } }
+      onNumber(owner.name ? `${owner.name.text}.${symbol.name}` : name)
     }
     visitType(typeOf(symbol), name, isPassed)
   }
@@ -57,8 +64,10 @@ export function listPublicCalls(): Map<string, Set<string>> {
     for (const signature of [...type.getCallSignatures(), ...type.getConstructSignatures()]) {
       const docs = signature.declaration?.resolve()?.getFullText().split('*/')[0]
       if (docs?.includes('* @internal')) continue
-      for (const parameter of signature.getParameters().filter(isPublic))
+      for (const parameter of signature.getParameters().filter(isPublic)) {
+        if (onNumber && !isPassed && isNumber(parameter)) onNumber(`${place}(${parameter.name})`)
         visitType(typeOf(parameter), place, !isPassed)
+      }
       visitType(signature.getReturnType(), `${place}()`, isPassed)
     }
   }
