@@ -46,7 +46,7 @@ export async function checkTopics({ client, prefix }: Inspector, page: InspectLi
       : `./${store.name}`
     for (const cursor of cursors) {
       const start = findCursorStart(cursor, floor)
-      const hasMissed = start > 0 && start <= floor.revision
+      const hasMissed = start <= floor.revision
       if (hasMissed || start <= (newest[UNREAD_MAX]?.createRevision ?? -1))
         findings.push(toFinding(subject, store, cursor, hasMissed))
     }
