@@ -1,22 +1,22 @@
 /**
- * Encodes a value that a caller has read, changed and wants to write back. A schema may leave out
- * or convert fields when it decodes, so only the caller's changes are applied to the stored JSON.
+ * Encodes a value that a caller has read, changed and wants to write back. Usually that is a plain
+ * put. If a schema has left out or converted fields, the changes are applied to the stored JSON.
  */
 
-import { isDeepStrictEqual, types } from 'node:util'
-import { ConclaveError } from '../errors.js'
-import { type Bytes, describeKey, toBytes, toText } from './bytes.js'
-import { applyJsonChange, findRoundedNumber } from './json-change.js'
-import { decodeValue, encodeJsonValue, encodeValue, type ValueCodec } from './value-codec.js'
-
-const LENIENT_JSON = { encode: (value: unknown) => JSON.stringify(value) ?? encodeJsonValue(value) }
+import { isDeepStrictEqual } from 'node:util'
+import { ConclaveError, invalidArgument } from '../errors.js'
+import { type Bytes, describeKey, toText } from './bytes.js'
+import { hidesContents } from './encode-json.js'
+import { applyJsonChange, getField, isContainer } from './json-change.js'
+import { decodeValue, encodeValue, isJsonCodec, type ValueCodec } from './value-codec.js'
 
 /**
- * Returns the bytes that differ from `stored` only where `value` differs from what `stored` decodes
- * to. A value that is not JSON, or whose codec is async, is encoded as a whole.
+ * Returns the bytes that a put of `value` would store. Only with `json()` or `json(schema)`, the
+ * parts of `stored` that the caller has not seen as they are, and has not changed, stay.
  *
- * @param stored undefined if the key does not exist.
- * @throws {ConclaveError} `invalid-value`: no such bytes decode to `value`; `invalid-argument`.
+ * @param stored undefined if `value` is a changed default.
+ * @throws {ConclaveError} `invalid-value`: the schema rejects the value, or would not read the
+ *   change back; `invalid-argument`.
  */
 export function encodeChange<In>(
   codec: ValueCodec<unknown, In>,
@@ -24,49 +24,83 @@ export function encodeChange<In>(
   stored: Uint8Array | undefined,
   value: In,
 ): Bytes {
-  // A schema may have made a `Set` of a stored array, which is not lost while it stays unchanged.
-  const isJson = stored !== undefined && codec.encode === encodeJsonValue
-  const lenient = isJson ? LENIENT_JSON : codec
-  const encoded = encodeValue(lenient, value)
-  const after = parseJson(encoded)
-  if (after === undefined) return encoded
-  const decode = (bytes: Bytes) => decodeValue(codec, toBytes(bytes, 'value'), key)
-  const encode = (decoded: unknown) => attempt(() => asText(lenient.encode(decoded as In))) ?? ''
+  if (!isJsonCodec(codec)) return encodeValue(codec, value)
+  const decode = (text: Bytes) => decodeValue(codec, Buffer.from(text), key)
+  const read = stored && attempt(() => decode(stored))
+  const original = stored && read !== undefined ? parseExactly(toText(stored)) : undefined
   const refuse = (reason: string) =>
     new ConclaveError(
       'invalid-value',
       `Could not change the key ${describeKey(key)}: ${reason}. Nothing was written. Change it through a codec without the schema, or replace the whole value.`,
     )
 
-  const read = stored && attempt(() => decode(stored))
-  if (types.isPromise(read)) return encoded
-  const [storedText, readText] = read === undefined ? ['', ''] : [toText(stored!), encode(read)]
-  const before = parseJson(readText)
-  const merged =
-    storedText === readText ? after : applyJsonChange(parseJson(storedText), before, after, refuse)
-  const bytes = isDeepStrictEqual(merged, after) ? encoded : JSON.stringify(merged)
-  const rounded = storedText !== readText && findRoundedNumber(storedText, asText(bytes))
-  if (rounded) throw refuse(`JavaScript would round its number ${rounded}`)
+  const isPut = stored !== undefined && isDeepStrictEqual(read, original)
+  const after = isPut ? undefined : attempt(() => toJson(value, true))
+  if (after === undefined) {
+    const encoded = encodeValue(codec, value)
+    decode(encoded)
+    return encoded
+  }
 
-  const result = decode(bytes)
-  if (types.isPromise(result) || isDeepStrictEqual(result, value)) return bytes
-  if (isJson) encodeJsonValue(value)
-  // Then `value` must be the schema's input, and must not pass for its output, as milliseconds
-  // do if the schema converts seconds.
-  const asInput = attempt(() => decode(encoded))
-  const again = attempt(() =>
-    decode(JSON.stringify(applyJsonChange(merged, before, parseJson(encode(result)), refuse))),
-  )
-  if (isDeepStrictEqual(result, asInput) && isDeepStrictEqual(result, again ?? result)) return bytes
+  const before = attempt(() => toJson(read))
+  const merge = (changed: unknown) =>
+    JSON.stringify(applyJsonChange(original, before, changed, refuse))
+  const text = merge(after)
+  const result = decode(text)
+  // Only this lets a `Set` pass that the schema has made of a stored array.
+  if (isDeepStrictEqual(result, value)) return text
+  const encoded = encodeValue(codec, value)
+  const asPut = attempt(() => toJson(decode(encoded)))
+  const seen = attempt(() => toJson(result))
+  const again = attempt(() => toJson(decode(merge(seen)))) ?? seen
+  if (isReadBack([after, seen, asPut, again], asPut !== undefined)) return text
   throw refuse('its schema converts a changed field, so the new value would not be read back')
 }
 
-function parseJson(bytes: Bytes): unknown {
-  return attempt(() => JSON.parse(asText(bytes)))
+/**
+ * Whether each field is read as it was written, or else is clearly the schema's input: it is read
+ * as after a put, and stays so if that reading is written back. Milliseconds for a schema that
+ * converts seconds would grow each time.
+ *
+ * @param forms the value as it is written, as it is read, as it would be read after a put, and as
+ *   it would be read after a second update.
+ */
+function isReadBack(forms: unknown[], isPutValid: boolean): boolean {
+  const [written, read, asPut, again] = forms
+  // The schema may fill in a field, but a deleted one must not come back from what is stored.
+  if (written === undefined) return read === undefined || asPut !== undefined || !isPutValid
+  const isRead = (form: unknown) => isDeepStrictEqual(read, form)
+  if (!isContainer(read) || !isContainer(written))
+    return isRead(written) || (isRead(asPut) && isRead(again))
+  return Object.keys({ ...read, ...written }).every((name) =>
+    isReadBack(
+      forms.map((form) => getField(form, name)),
+      isPutValid,
+    ),
+  )
 }
 
-function asText(bytes: Bytes): string {
-  return typeof bytes === 'string' ? bytes : toText(bytes)
+/** Parses JSON, and keeps the digits of numbers that JavaScript would round. */
+function parseExactly(text: string): unknown {
+  if (!/\d{16}/.test(text)) return JSON.parse(text)
+  return JSON.parse(text, (_, value, { source = '' }) =>
+    typeof value === 'number' && source.length > 15 && source !== String(value)
+      ? JSON.rawJSON(source)
+      : value,
+  )
+}
+
+/**
+ * Returns the JSON value of a schema's output.
+ *
+ * @param mustCompare throws if no comparison could see a change of the value.
+ */
+function toJson(value: unknown, mustCompare = false): unknown {
+  const text = JSON.stringify(value, (_, part) => {
+    if (mustCompare && hidesContents(part)) throw invalidArgument('The value cannot be compared.')
+    return typeof part === 'bigint' ? String(part) : part
+  })
+  return JSON.parse(text)
 }
 
 /** Returns undefined if the function throws. */

@@ -23,6 +23,9 @@ test.each<[string, unknown]>([
   ['Generator', (function* () {})()],
   ['Map Iterator', new Map([[1, 2]]).values()],
   ['Array Iterator', [1].entries()],
+  ['invalid Date', new Date(Number.NaN)],
+  ['instance of Empty', new (class Empty {})()],
+  ['instance of Far', runInNewContext('new (class Far { #a = 1; b; c = () => 1 })()')],
   ['number NaN', Number.NaN],
   ['number -Infinity', Number.NEGATIVE_INFINITY],
 ])('the %s is refused with its path', (what, lost) => {
@@ -37,7 +40,14 @@ test.each<[string, unknown]>([
 
 test('other values are written as by JSON.stringify', async () => {
   const values = [
-    ...[new Date(0), new Date(Number.NaN), Buffer.from('a'), new Uint8Array(), new (class {})()],
+    ...[
+      new Date(0),
+      Buffer.from('a'),
+      new Uint8Array(),
+      runInNewContext('({})'),
+      { constructor: 1 },
+    ],
+    ...[runInNewContext('new (class { a = 1 })()'), Object.create(Object.create(null))],
     ...[Object.create(null), Object.create({ inherited: new Set() }), { left: undefined }],
     Object.assign(new Set([1]), { toJSON: () => [1] }),
   ]
@@ -56,4 +66,20 @@ test('an update keeps a Set that its schema has made, and refuses a new one', ()
   expect(encodeChange(json(schema), key, stored, change(['a']))).toBe('{"tags":["a"],"n":2}')
   for (const codec of [json(schema), json<unknown>()])
     expect(() => encodeChange(codec, key, stored, change(['b']))).toThrow('Set at value.tags')
+})
+
+test('an update does not take a changed private field for an unchanged one', () => {
+  class Money {
+    readonly #cents: unknown
+    constructor(cents: unknown) {
+      this.#cents = cents
+    }
+    get cents() {
+      return this.#cents
+    }
+  }
+  const validate = (cents: unknown) => ({ value: new Money(cents) })
+  const codec = json<unknown, Money>({ '~standard': { version: 1, vendor: 'test', validate } })
+  const update = () => encodeChange(codec, Buffer.from('k'), Buffer.from('5'), new Money(6))
+  expect(update).toThrow('instance of Money at value')
 })

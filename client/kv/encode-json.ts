@@ -18,7 +18,8 @@ const CONTAINERS = new Set(['Set', 'Map', 'Promise', 'Error'])
  *
  * @param name the start of the path in an error.
  * @throws {ConclaveError} `invalid-argument`: the value has no JSON form, or contains a number that
- *   is not finite, or a built-in object whose contents are not fields, such as a `Set` or a promise.
+ *   is not finite, an invalid `Date`, or an object whose contents are not fields, such as a `Set`,
+ *   a promise, or an instance of a class that would be stored as `{}`.
  * @throws {TypeError} the value contains a bigint or a circular reference.
  */
 export function encodeJson(value: unknown, name = 'value'): string {
@@ -45,7 +46,9 @@ function findLoss(value: unknown, key: string | number): Loss | undefined {
 function findLossIn(value: object, key?: string | number): Loss | undefined {
   const { toJSON } = value as { toJSON?: unknown }
   if (typeof toJSON === 'function' && key !== undefined) {
-    if (types.isDate(value) || ArrayBuffer.isView(value)) return undefined
+    if (types.isDate(value))
+      return Number.isNaN(value.getTime()) ? { what: 'invalid Date', path: [] } : undefined
+    if (ArrayBuffer.isView(value)) return undefined
     const form: unknown = toJSON.call(value, String(key))
     return typeof form === 'object' && form !== null ? findLossIn(form) : findLoss(form, key)
   }
@@ -71,12 +74,34 @@ function prependKey(key: string | number, { what, path }: Loss): Loss {
   return { what, path: [key, ...path] }
 }
 
+/** Whether JSON would lose the contents of an object, and a deep comparison may not see them either. */
+export function hidesContents(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
+  if (types.isSet(value) || types.isMap(value)) return [...value].flat().some(hidesContents)
+  return !types.isRegExp(value) && findHiddenContents(value) !== undefined
+}
+
 /** Built-in objects have a tag of their own, in any realm. Instances of classes have none. */
 function findHiddenContents(value: object): Loss | undefined {
-  const tag = Object.prototype.toString.call(value)
-  if (tag === '[object Object]' || types.isTypedArray(value)) return undefined
+  if (types.isTypedArray(value)) return undefined
   if (types.isBoxedPrimitive(value)) return findLoss(value.valueOf(), '')
-  const what = tag.slice('[object '.length, -1)
-  const isLost = CONTAINERS.has(what) || Object.keys(value).length === 0
-  return isLost ? { what, path: [] } : undefined
+  const tag = Object.prototype.toString.call(value).slice('[object '.length, -1)
+  const what = tag === 'Object' ? describeInstance(value) : tag
+  if (what === undefined) return undefined
+  return CONTAINERS.has(tag) || !Object.values(value).some(isWritten)
+    ? { what, path: [] }
+    : undefined
+}
+
+/** Returns undefined for a plain object of any realm, and for one whose prototype is mere data. */
+function describeInstance(value: object): string | undefined {
+  const prototype = Object.getPrototypeOf(value)
+  if (prototype === null || Object.getPrototypeOf(prototype) === null) return undefined
+  if (!Object.hasOwn(prototype, 'constructor')) return undefined
+  return `instance of ${prototype.constructor?.name || 'a class'}`
+}
+
+/** Whether JSON writes a field with this value. */
+function isWritten(field: unknown): boolean {
+  return field !== undefined && typeof field !== 'function' && typeof field !== 'symbol'
 }

@@ -1,14 +1,12 @@
 /** Applies the difference between two JSON values to a third one. */
 
-import { isDeepStrictEqual } from 'node:util'
-
 /**
  * Changes `stored` wherever `after` differs from `before`, and returns the result. Undefined stands
  * for a missing value.
  *
  * @param before what a reader saw of `stored`.
  * @throws the error from `refuse` if the change removes an object of which the reader saw only a
- *   part, and adds another. Objects have no identity, so that may be one that has moved.
+ *   part, and adds one that may be its copy: at its index, or with a value that told it apart.
  */
 export function applyJsonChange(
   stored: unknown,
@@ -16,71 +14,81 @@ export function applyJsonChange(
   after: unknown,
   refuse: (reason: string) => Error,
 ): unknown {
-  let [removesUnseen, addsObject] = [false, false]
-  const replace = (stored: unknown, before: unknown, after: unknown) => {
-    removesUnseen ||= before !== undefined && !isSeenWhole(stored, before)
-    addsObject ||= typeof after === 'object' && after !== null
+  const refuseCopy = () =>
+    refuse('its schema leaves out a part of an object that the change moves or replaces')
+  const [removedFields, addedFields] = [new Set<string>(), new Set<string>()]
+  const replace = (stored: unknown, before: unknown, after: unknown, common?: Set<string>) => {
+    const own = isSeenWhole(stored, before)
+      ? []
+      : listFields(before).filter((one) => !common?.has(one))
+    // Unrelated objects often have equal flags.
+    const telling = own.filter((field) => !/:(true|false|null)$/.test(field))
+    for (const field of telling.length > 0 ? telling : own) removedFields.add(field)
+    for (const field of listFields(after)) addedFields.add(field)
     return after
   }
 
   /** An element that the reader has kept stays as it is stored, wherever it is in the list. */
   const changeList = (stored: unknown[], before: unknown[], after: unknown[]) => {
     if (stored.length !== before.length) throw refuse('its schema changes the length of a list')
-    const unused = new Map<string, number[]>()
-    for (let i = before.length - 1; i >= 0; i--) {
-      const text = JSON.stringify(before[i])
-      if (unused.has(text)) unused.get(text)!.push(i)
-      else unused.set(text, [i])
-    }
-    const list = after.map((element) => {
-      const i = unused.get(JSON.stringify(element))?.pop()
-      return i === undefined ? replace(undefined, undefined, element) : stored[i]
+    const unused = Map.groupBy([...before.keys()].reverse(), (i) => JSON.stringify(before[i]))
+    const origins = after.map((element) => unused.get(JSON.stringify(element))?.pop())
+    const removed = new Set([...unused.values()].flat())
+    const common = new Set(listFields(before.filter((_, i) => !removed.has(i))))
+    for (const i of removed) replace(stored[i], before[i], undefined, common)
+    return after.map((element, i) => {
+      if (origins[i] !== undefined) return stored[origins[i]]
+      replace(undefined, undefined, element)
+      if (!removed.has(i) || !isContainer(element)) return element
+      if (!isSeenWhole(stored[i], before[i])) throw refuseCopy()
+      return change(stored[i], before[i], element)
     })
-    for (const i of [...unused.values()].flat()) replace(stored[i], before[i], undefined)
-    return list
   }
 
   const change = (stored: unknown, before: unknown, after: unknown): unknown => {
-    if (isDeepStrictEqual(before, after)) return stored
+    if (JSON.stringify(before) === JSON.stringify(after)) return stored
     if (Array.isArray(stored) && Array.isArray(before) && Array.isArray(after))
       return changeList(stored, before, after)
     if (!isRecord(stored) || !isRecord(after)) return replace(stored, before, after)
-    const fields = new Map(Object.entries(stored))
-    const seen = new Map(Object.entries(isRecord(before) ? before : {}))
-    const wanted = new Map(Object.entries(after))
-    for (const name of new Set([...wanted.keys(), ...seen.keys()])) {
-      const field = change(fields.get(name), seen.get(name), wanted.get(name))
-      if (field === undefined) fields.delete(name)
-      else fields.set(name, field)
-    }
-    return Object.fromEntries(fields)
+    const [fields, seen, wanted] = [toMap(stored), toMap(before), toMap(after)]
+    const names = [...new Set([...wanted.keys(), ...fields.keys()])]
+    return Object.fromEntries(
+      names.map((name) => [name, change(fields.get(name), seen.get(name), wanted.get(name))]),
+    )
   }
 
   const changed = change(stored, before, after)
-  if (removesUnseen && addsObject)
-    throw refuse('its schema leaves out a part of an object that the change moves or replaces')
+  if (!removedFields.isDisjointFrom(addedFields)) throw refuseCopy()
   return changed
 }
 
-/** Returns an integer of the JSON text `stored` that `written` has in a rounded form. */
-export function findRoundedNumber(stored: string, written: string): string | undefined {
-  if (!/\d{16}/.test(stored)) return undefined
-  const numbers = new Set(listNumbers(written))
-  return listNumbers(stored).find(
-    (one) => /^-?\d{16,}$/.test(one) && !numbers.has(one) && numbers.has(String(Number(one))),
-  )
-}
-
-function listNumbers(json: string): string[] {
-  const withoutStrings = json.replace(/\\./g, '').replace(/"[^"]*"/g, '')
-  return withoutStrings.match(/-?\d[\d.eE+-]*/g) ?? []
+/** Returns the names and values of the scalar fields of all objects in a value. */
+function listFields(value: unknown, name?: string): string[] {
+  if (Array.isArray(value)) return value.flatMap((element) => listFields(element, name))
+  if (isRecord(value)) return Object.entries(value).flatMap(([key, one]) => listFields(one, key))
+  return name === undefined ? [] : [`${name}:${value}`]
 }
 
 function isSeenWhole(stored: unknown, seen: unknown): boolean {
-  if (typeof stored !== 'object' || stored === null) return seen !== undefined
-  return Object.entries(stored).every(([name, field]) => isSeenWhole(field, Object(seen)[name]))
+  if (seen === undefined) return stored === undefined
+  if (!isContainer(stored)) return true
+  return Object.entries(stored).every(([name, field]) => isSeenWhole(field, getField(seen, name)))
+}
+
+/** Returns an own field of an object or an array. */
+export function getField(value: unknown, name: string): unknown {
+  return isContainer(value) && Object.hasOwn(value, name) ? Reflect.get(value, name) : undefined
+}
+
+function toMap(value: unknown): Map<string, unknown> {
+  return new Map(isRecord(value) ? Object.entries(value) : [])
 }
 
 function isRecord(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+  return isContainer(value) && !Array.isArray(value)
+}
+
+/** Whether a JSON value is an object or an array. */
+export function isContainer(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !JSON.isRawJSON(value)
 }

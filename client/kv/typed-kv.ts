@@ -238,8 +238,8 @@ export class TypedKv<Out, In = Out> {
   }
 
   /**
-   * Same as `kv.update`; `change` receives the typed key-value pair. Of a JSON value, it writes
-   * only the fields that `change` has changed.
+   * Same as `kv.update`; `change` receives the typed key-value pair. It stores what
+   * {@link put} would, but keeps what a schema has left out or converted.
    *
    * @throws {ConclaveError} `invalid-value`: the stored value is invalid, or the new one would not be
    *   read back.

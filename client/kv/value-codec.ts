@@ -85,11 +85,17 @@ export const text: ValueCodec<string> = {
   decode: (value) => UTF_8.decode(value),
 }
 
+/** Leads from the `decode` of a {@link json} codec to its `encode`, in all copies of the package. */
+const JSON_ENCODE = Symbol.for('conclave.jsonEncode')
+
+const encodeJsonValue = (value: unknown) => encodeJson(value)
+
 /**
  * Codec for JSON. Does not check whether the values that it reads are of type `T`.
  *
  * A write fails with `invalid-argument` if JSON would lose a part of the value, such as a `Set`, a
- * `Map`, a promise or `NaN`. A `Date` becomes a string.
+ * `Map`, a promise, `NaN`, an invalid `Date`, or an instance of a class that would be stored as `{}`.
+ * A valid `Date` becomes a string.
  *
  * @example
  * const limits = client.kv.withCodec(json<{ perSecond: number }>())
@@ -105,18 +111,19 @@ export function json<T>(): ValueCodec<T>
 export function json<In, Out>(schema: StandardSchema<In, Out>): ValueCodec<Out, In>
 export function json(schema?: StandardSchema): ValueCodec<unknown> {
   const check = schema === undefined ? undefined : schemaCheck(schema)
+  const decode = (value: Uint8Array) => {
+    const parsed: unknown = JSON.parse(UTF_8.decode(value))
+    return check === undefined ? parsed : check(parsed)
+  }
   return {
     encode: encodeJsonValue,
-    decode(value) {
-      const parsed: unknown = JSON.parse(UTF_8.decode(value))
-      return check === undefined ? parsed : check(parsed)
-    },
+    decode: Object.assign(decode, { [JSON_ENCODE]: encodeJsonValue }),
   }
 }
 
-/** The `encode` of every {@link json} codec. */
-export function encodeJsonValue(value: unknown): string {
-  return encodeJson(value)
+/** Whether both functions of a codec are those of {@link json}. */
+export function isJsonCodec(codec: ValueCodec<unknown, never>): boolean {
+  return Reflect.get(codec.decode, JSON_ENCODE) === codec.encode
 }
 
 /**

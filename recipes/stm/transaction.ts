@@ -115,7 +115,7 @@ export class Transaction<Out = unknown, In = Out> {
   /**
    * Puts a key on commit. Without `lease`, the key is detached from its previous lease.
    *
-   * If the transaction has read the key, it writes only the changed fields of a JSON value. To
+   * If the transaction has read the key, what a schema has left out or converted stays. To
    * replace such a value as a whole, {@link delete} the key first.
    *
    * @throws {ConclaveError} `invalid-argument`, `too-many-operations`; `invalid-value`: the changed
