@@ -106,7 +106,7 @@ export class Client implements Keyspace, AsyncDisposable {
     const { calls, streams, lease, ttlLeases, feeds } = this.#namespaceDeps
     this.kv =
       this.#namespace?.kv ??
-      new KvClient(calls, streams, { streams, leases: ttlLeases, prefix: '' })
+      new KvClient(calls, streams, { connection: this.#connection, leases: ttlLeases, prefix: '' })
     this.lease = this.#namespace?.lease ?? lease
     const sync = new MemberSync(this.#connection, this.#calls)
     this.cluster = new ClusterClient(this.#calls, sync)

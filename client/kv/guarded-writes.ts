@@ -99,7 +99,7 @@ export async function replaceKey(
 export async function updateKey(
   calls: Calls,
   turn: UpdateTurn,
-  read: () => Promise<KeyValue | null>,
+  read: (options: RequestOptions) => Promise<KeyValue | null>,
   key: Bytes,
   change: (current: KeyValue | null) => Bytes | undefined | Promise<Bytes | undefined>,
   options: RequestOptions & UpdateOptions,
@@ -107,13 +107,16 @@ export async function updateKey(
   const { attemptsMax = ATTEMPTS_MAX } = options
   let prev: KeyValue | null | undefined
   for (let conflicts = 0; ;) {
-    if ((await turn.begin()) || prev === undefined) prev = await read()
-    const value = await change(prev)
+    if ((await turn.begin()) || prev === undefined)
+      prev = await turn.send((timeoutMs) => read({ ...pickRequestOptions(options), timeoutMs }))
+    const value = await turn.awaitCallback(change(prev))
     if (value === undefined) return { changed: false, revision: prev?.modRevision ?? 0, prev }
-    const result: GuardedResult<KeyValue | null> =
-      prev === null
-        ? await createKey(calls, key, value, options)
-        : await replaceKey(calls, key, value, prev.modRevision, options)
+    const modRevision: number | undefined = prev?.modRevision
+    const result = await turn.send<GuardedResult<KeyValue | null>>((timeoutMs) =>
+      modRevision === undefined
+        ? createKey(calls, key, value, { ...options, timeoutMs })
+        : replaceKey(calls, key, value, modRevision, { ...options, timeoutMs }),
+    )
     if (result.succeeded) {
       turn.recordWrite(result.revision)
       return { changed: true, revision: result.revision, prev }

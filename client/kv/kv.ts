@@ -46,7 +46,7 @@ import {
   type UpdateOptions,
 } from './requests.js'
 import { TypedKv } from './typed-kv.js'
-import { UpdateTurn } from './update-turn.js'
+import { type UpdateClient, UpdateTurn } from './update-turn.js'
 import type { ValueCodec } from './value-codec.js'
 
 const EMPTY_BYTES = new Uint8Array(0)
@@ -54,7 +54,7 @@ const EMPTY_BYTES = new Uint8Array(0)
 /** What all namespaces of a client share, and the prefix of this one. */
 interface Root {
   /** Stands for the client in the lines of updates. */
-  readonly streams: Streams
+  readonly connection: UpdateClient
   /** For keys with a TTL. */
   readonly leases: TtlLeases
   readonly prefix: string
@@ -257,7 +257,8 @@ export class KvClient {
    *
    * @param change receives the current key-value pair, or null, and returns the new value, or
    *   undefined to leave the key unchanged. May be called several times.
-   * @param options.timeoutMs time limit per request.
+   * @param options.timeoutMs time limit for the whole call, including its turn and `change`. Without
+   *   it, the call fails when the cluster has not responded for the client's `timeoutMs`.
    * @throws {ConclaveError} `conflict` after too many attempts, and the same codes as {@link put}.
    * @example
    * await client.kv.update('visits', (kv) => String(Number(kv?.text() ?? 0) + 1))
@@ -269,13 +270,13 @@ export class KvClient {
   ): Promise<UpdateResult> {
     checkOptions(options, KV_NAMES.update, 'kv.update()')
     checkFunction(change, 'change')
-    const read = () => this.get(key, pickRequestOptions(options))
+    const read = (request: RequestOptions) => this.get(key, request)
     checkSignalAndMetadata(options)
     if (options.attemptsMax !== undefined)
       toPositiveCount(options.attemptsMax, 'number of attempts')
     const keyText = toKeyText(toKey(key))
-    const { streams, prefix } = this.#root!
-    const turn = new UpdateTurn(streams, prefix + keyText, options.signal)
+    const { connection, prefix } = this.#root!
+    const turn = new UpdateTurn(connection, prefix + keyText, options)
     return updateKey(this.#calls, turn, read, key, change, options).finally(() => turn.end())
   }
 

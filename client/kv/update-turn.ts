@@ -1,8 +1,19 @@
-/** Lets the calls of one client that update one key take turns. */
+/** Lets the calls of one client that update one key take turns, each within its time limit. */
 
 import { KeyedLock, type Wait } from '../calls/keyed-lock.js'
+import { checkTimeoutMs } from '../checks.js'
 import { ClientMap } from '../client-map.js'
-import { createAbortError } from '../errors.js'
+import { ConclaveError, createAbortError } from '../errors.js'
+import { getRunningClock } from '../host/blocked-time.js'
+import type { Clock } from '../host/clock.js'
+import type { RequestOptions } from '../options/request-options.js'
+
+/** The part of a connection that updates need. */
+export interface UpdateClient {
+  readonly clock: Clock
+  readonly timeoutMs: number
+  createTimeoutError(): ConclaveError
+}
 
 /** The pending updates of one key. */
 interface Updates {
@@ -11,51 +22,101 @@ interface Updates {
   started: number
   /** The last write, and the number of its call. */
   last?: { readonly revision: number; readonly call: number }
+  /** When one of them last got a response, on the running clock. */
+  respondedAtMs: number
 }
 
 const allUpdates = new ClientMap<Updates>()
 
-/** The place of one call. Call {@link end} when done. */
-export class UpdateTurn {
+/**
+ * The place of one call. Call {@link end} when done.
+ *
+ * The caller's `timeoutMs` limits the whole call. The client's starts again with each response in
+ * the line, and when the callback returns.
+ */
+export class UpdateTurn implements Wait {
+  readonly client: UpdateClient
+  readonly #clock: Clock
   readonly #key: string
-  readonly #wait: Wait
+  readonly #signal: AbortSignal | undefined
+  readonly #timeoutMs: number | undefined
   readonly #lock: KeyedLock
   readonly #updates: Updates
   readonly #call: number
+  /** Start of the time limit, on the running clock. */
+  #sinceMs: number
+  #isTimedOut = false
   /** Number of calls when the current attempt began. */
   #startedBefore = 0
 
   /** @param key the key in the store, as text. */
-  constructor(client: Wait['client'], key: string, signal: AbortSignal | undefined) {
+  constructor(client: UpdateClient, key: string, { signal, timeoutMs }: RequestOptions) {
+    if (timeoutMs !== undefined) checkTimeoutMs(timeoutMs, 'timeoutMs')
+    this.client = client
+    this.#clock = getRunningClock(client.clock)
     this.#key = key
+    this.#signal = signal
+    this.#timeoutMs = timeoutMs
+    this.#sinceMs = this.#clock.now()
     this.#lock = new KeyedLock(client, 'advisory')
     this.#updates =
-      allUpdates.get(client, key) ?? allUpdates.set(client, key, { count: 0, started: 0 })
+      allUpdates.get(client, key) ??
+      allUpdates.set(client, key, { count: 0, started: 0, respondedAtMs: this.#sinceMs })
     this.#updates.count++
     this.#call = ++this.#updates.started
-    this.#wait = {
-      client,
-      onEnd(listener) {
-        if (signal?.aborted) listener()
-        signal?.addEventListener('abort', listener)
-        return () => signal?.removeEventListener('abort', listener)
-      },
-      throwIfEnded() {
-        if (signal?.aborted) throw createAbortError(signal.reason)
-      },
-    }
   }
 
   /**
    * Waits until an attempt may begin, or until the attempt in front has taken a second.
    *
    * @returns whether it had to wait.
-   * @throws {ConclaveError} `cancelled`.
+   * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, `unavailable`.
    */
   async begin(): Promise<boolean> {
-    const hasWaited = await this.#lock.acquire(`update ${this.#key}`, this.#wait)
+    const hasWaited = await this.#lock.acquire(`update ${this.#key}`, this)
     this.#startedBefore = this.#updates.started
     return hasWaited
+  }
+
+  /** Sends a request with the time that is left, in milliseconds. */
+  async send<T>(request: (timeoutMs: number) => Promise<T>): Promise<T> {
+    this.throwIfEnded()
+    const response = await request(Math.ceil(Math.max(1, this.#leftMs)))
+    this.#updates.respondedAtMs = this.#clock.now()
+    return response
+  }
+
+  /** Awaits the result of the callback, within the caller's `timeoutMs`. */
+  async awaitCallback<T>(result: T | Promise<T>): Promise<T> {
+    if (this.#timeoutMs === undefined) {
+      const value = await result
+      this.#sinceMs = this.#clock.now()
+      return value
+    }
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    Promise.resolve(result).then(resolve, reject)
+    const message = `The callback of the update did not return within ${this.#timeoutMs} ms. Nothing was written. Raise timeoutMs, or leave it out.`
+    const fail = () => reject(new ConclaveError('deadline-exceeded', message))
+    return promise.finally(this.#onTimeout(fail))
+  }
+
+  onEnd(listener: () => void): () => void {
+    const signal = this.#signal
+    if (signal?.aborted) listener()
+    signal?.addEventListener('abort', listener)
+    const cancel = this.#onTimeout(() => {
+      this.#isTimedOut = true
+      listener()
+    })
+    return () => {
+      cancel()
+      signal?.removeEventListener('abort', listener)
+    }
+  }
+
+  throwIfEnded(): void {
+    if (this.#signal?.aborted) throw createAbortError(this.#signal.reason)
+    if (this.#isTimedOut || this.#leftMs <= 0) throw this.client.createTimeoutError()
   }
 
   recordWrite(revision: number): void {
@@ -70,6 +131,24 @@ export class UpdateTurn {
 
   end(): void {
     this.#lock.release()
-    if (--this.#updates.count === 0) allUpdates.delete(this.#wait.client, this.#key)
+    if (--this.#updates.count === 0) allUpdates.delete(this.client, this.#key)
+  }
+
+  get #leftMs(): number {
+    const nowMs = this.#clock.now()
+    if (this.#timeoutMs !== undefined) return this.#sinceMs + this.#timeoutMs - nowMs
+    return Math.max(this.#sinceMs, this.#updates.respondedAtMs) + this.client.timeoutMs - nowMs
+  }
+
+  /** Returns a function that removes the listener. */
+  #onTimeout(listener: () => void): () => void {
+    if (!Number.isFinite(this.#leftMs)) return () => {}
+    const start = () => this.#clock.after(Math.max(0, this.#leftMs), check)
+    const check = () => {
+      if (this.#leftMs <= 0) listener()
+      else timer = start()
+    }
+    let timer = start()
+    return () => timer.cancel()
   }
 }

@@ -74,7 +74,11 @@ export class Namespace implements Keyspace {
     this.prefix = keys.bytes
     this.#deps = deps
     this.#calls = new NamespacedCalls(deps.calls, keys)
-    const root = { streams: deps.streams, leases: deps.ttlLeases, prefix: toKeyText(keys.bytes) }
+    const root = {
+      connection: deps.connection,
+      leases: deps.ttlLeases,
+      prefix: toKeyText(keys.bytes),
+    }
     this.kv = new KvClient(this.#calls, new NamespacedStreams(deps.streams, keys), root)
     this.lease = deps.lease.withCalls(this.#calls, Uint8Array.from(keys.bytes))
     const feeds: FeedSourceProvider = (requireLeader) =>
