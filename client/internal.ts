@@ -52,6 +52,7 @@ export { TtlLeases } from './lease/ttl-leases.js'
 export { goDurationMs } from './options/go-values.js'
 export type { Known } from './options/known-names.js'
 export { type Optional, omitUndefined } from './options/optional.js'
+export { withTimeLeft } from './options/time-left.js'
 export { Fifo } from './pipeline/fifo.js'
 export {
   type Activity,

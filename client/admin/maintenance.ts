@@ -18,6 +18,7 @@ import { checkOptions, checkRequestOptions } from '../kv/request-checks.js'
 import { type Header, toHeader } from '../kv/requests.js'
 import { SERVICE_NAMES, SNAPSHOT_NAMES } from '../options/names.js'
 import type { RequestOptions } from '../options/request-options.js'
+import { withTimeLeft } from '../options/time-left.js'
 import type { RevisionAtResponse } from '../wire/generated/history.js'
 import { AlarmAction, AlarmType, DowngradeAction } from '../wire/generated/rpc.js'
 import { History, Maintenance } from '../wire/methods.js'
@@ -203,7 +204,8 @@ export class MaintenanceClient {
    * @throws {ConclaveError} `outcome-unknown`.
    */
   async disarm(alarm?: Alarm, options: RequestOptions = {}): Promise<Alarm[]> {
-    const known = async () => (await this.alarms(options)).filter(({ kind }) => kind !== 'unknown')
+    const left = withTimeLeft(this.#connection.clock, options)
+    const known = async () => (await this.alarms(left)).filter(({ kind }) => kind !== 'unknown')
     if (alarm !== undefined && (typeof alarm !== 'object' || alarm === null))
       throw invalidArgument(
         `The alarm must be one returned by maintenance.alarms(), not ${describeValue(alarm)}.`,
@@ -219,7 +221,7 @@ export class MaintenanceClient {
         Maintenance.alarm,
         request,
         'write',
-        checkRequestOptions(options, 'maintenance.disarm()'),
+        checkRequestOptions(left, 'maintenance.disarm()'),
       )
     }
     return disarmed
@@ -405,9 +407,10 @@ export class MaintenanceClient {
   async moveLeader(id: bigint, options: RequestOptions = {}): Promise<void> {
     checkRequestOptions(options, 'maintenance.moveLeader()')
     const request = { targetID: toMemberId(id) }
-    const leader = await this.#leaderEndpoint(options)
+    const left = withTimeLeft(this.#connection.clock, options)
+    const leader = await this.#leaderEndpoint(left)
     const { moveLeader } = Maintenance
-    await this.#calls.call(moveLeader, request, 'write', { ...options, endpoint: leader })
+    await this.#calls.call(moveLeader, request, 'write', { ...left, endpoint: leader })
   }
 
   /**

@@ -10,7 +10,7 @@ export interface RequestOptions {
    * aborted write may have been applied (`outcomeUnknown`).
    */
   readonly signal?: AbortSignal | undefined
-  /** Time limit including retries, in milliseconds. Default: the client's `timeoutMs`. */
+  /** Time limit for the whole call, including retries, in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined
   /** Additional metadata (gRPC headers). */
   readonly metadata?: Metadata | undefined

@@ -4,13 +4,14 @@ import { compare, type Keyspace, op, type RequestOptions } from '../../client/in
 import { checkOptionNames, sleep } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { type CommitResult, ConfirmedCommits } from '../core/commits/confirmed-commits.js'
-import { isOutcomeUnknown, isTransient } from '../core/errors.js'
+import { isOutcomeUnknown, isTransient, withOutcomeUnknown } from '../core/errors.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import { SessionSource } from '../core/session/source.js'
+import { withTimeLimit } from '../core/waiting/time-limit.js'
 import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
 import { limitWait, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
@@ -82,13 +83,21 @@ export class Barrier implements AsyncDisposable {
    */
   hold(options: WaitOptions = {}): Promise<boolean> {
     const label = `The barrier '${this.name}'`
+    let mayBeHeld = Promise.resolve(false)
     const hold = async (session: Session | undefined, waiting: WaitContext) => {
-      const { succeeded } = await this.#put(session, waiting)
+      const put = this.#put(session, waiting)
+      mayBeHeld = put.then(({ succeeded }) => succeeded, isOutcomeUnknown)
+      const { succeeded } = await put
       this.#isHolder ||= succeeded
       return succeeded
     }
     const limited = withClientTimeout(this.#client, options)
-    if (this.#sessionRunner !== undefined) return this.#sessionRunner.run(limited, label, hold)
+    if (this.#sessionRunner !== undefined)
+      return this.#sessionRunner.run(limited, label, hold).catch(async (error) => {
+        // A put that is still pending may be applied.
+        const isInDoubt = await withTimeLimit(this.#client, mayBeHeld, 0, () => true)
+        throw isInDoubt ? withOutcomeUnknown(error) : error
+      })
     return this.#runWithWaitContext(limited, (waiting) => hold(this.#session, waiting))
   }
 

@@ -12,7 +12,6 @@ import {
   checkOptionNames,
   invalidArgument,
   type Known,
-  sleep,
 } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
@@ -49,7 +48,6 @@ export interface CountDownOptions extends WaitOptions {
 const COUNT_DOWN_NAMES: Known<keyof CountDownOptions> = { id: true, signal: true, timeoutMs: true }
 
 const COUNT_MAX = 1_000_000
-const RETRY_MS = 100
 
 /**
  * A distributed latch. It opens once a given number of callers have called {@link countDown}.
@@ -185,31 +183,29 @@ export class Latch {
    * request is therefore never counted in a later generation.
    */
   async #countDown(key: string, waiting: WaitContext): Promise<number> {
+    const send = (generation: number) =>
+      this.#client
+        .txn()
+        .if(compare(this.#latchKey).createRevision('=', generation), compare(key).missing())
+        .then(op.put(key, ''), op.get(this.#callerRange, { countOnly: true }))
+        .else(op.get(this.#latchKey), op.get(this.#callerRange, { countOnly: true }))
+        .commit({ signal: waiting.signal })
     for (let mayBeCounted = false; ;) {
-      waiting.throwIfEnded()
       const generation = this.#generation ?? (await this.#ensureGeneration(waiting))
-      try {
-        const result = await this.#client
-          .txn()
-          .if(compare(this.#latchKey).createRevision('=', generation), compare(key).missing())
-          .then(op.put(key, ''), op.get(this.#callerRange, { countOnly: true }))
-          .else(op.get(this.#latchKey), op.get(this.#callerRange, { countOnly: true }))
-          .commit({ signal: waiting.signal })
-        const missing = this.#countMissing(result.responses[1].count)
-        if (result.succeeded || result.responses[0].kvs[0]?.createRevision === generation)
-          return missing
-        this.#generation = undefined
-        if (mayBeCounted)
-          throw new ConclaveError(
-            'failed-precondition',
-            `${this.#label} was reset before the outcome was known. Count down again if needed.`,
-          )
-      } catch (error) {
-        waiting.throwIfEnded()
-        if (!isTransient(error)) throw error
-        mayBeCounted ||= isOutcomeUnknown(error)
-        await sleep(this.#client.clock, RETRY_MS, waiting.signal)
-      }
+      const result = await retryWhileWaiting(waiting, () =>
+        send(generation).catch((error) => {
+          mayBeCounted ||= isOutcomeUnknown(error)
+          throw error
+        }),
+      )
+      if (result.succeeded || result.responses[0].kvs[0]?.createRevision === generation)
+        return this.#countMissing(result.responses[1].count)
+      this.#generation = undefined
+      if (mayBeCounted)
+        throw new ConclaveError(
+          'failed-precondition',
+          `${this.#label} was reset before the outcome was known. Count down again if needed.`,
+        )
     }
   }
 

@@ -21,7 +21,6 @@ import {
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
-import { guardedPut } from '../core/commits/guarded-put.js'
 import { hasCode } from '../core/errors.js'
 import { trackMethods } from '../core/pending/track-methods.js'
 import { checkDecodable } from './config.js'
@@ -105,7 +104,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
 
   /**
    * Writes one value, unless another client has changed it since this process read it. Waits for
-   * the first read, and until this process has read the new value. Does not check the schema: if the
+   * the first read, and within its time limit until this process has read the new value. Does not check the schema: if the
    * write makes the tree invalid, `invalid` is emitted.
    *
    * @param path path below the prefix, such as `db/host`.
@@ -116,10 +115,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
     checkPath(path)
     const key = `${this.prefix}/${path}`
     const bytes = checkDecodable(this.#codec, encodeValue(this.#codec, value), key)
-    const modRevision = await this.findModRevision(key, options)
-    const revision = await guardedPut(this.client, key, bytes, modRevision, options)
-    await this.reached(revision)
-    return revision
+    return this.write(key, bytes, options)
   }
 }
 

@@ -21,14 +21,14 @@ import {
 import { copyData } from '../core/cached-values.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
-import { guardedPut } from '../core/commits/guarded-put.js'
 import { hasCode } from '../core/errors.js'
 import type { Owner } from '../core/owner.js'
 import { trackMethods } from '../core/pending/track-methods.js'
+import { findOutage } from '../core/retry/unanswered-requests.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
 import { runOperation } from '../core/waiting/operation.js'
+import { noteResponse, startTimeLimit } from '../core/waiting/run-requests.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { withClientTimeout } from '../core/waiting/wait-context.js'
 import { Contention } from '../stm/contention.js'
 import { LastValidValue } from './last-valid-value.js'
 
@@ -125,7 +125,7 @@ export class Config<T> extends LastValidValue<T> {
 
   /**
    * Writes the value, unless another client has changed it since this process read it. Waits for
-   * the first read, and until {@link get} returns this value or a newer one.
+   * the first read, and within its time limit until {@link get} returns this value or a newer one.
    *
    * @returns the revision of the write.
    * @throws {ConclaveError} `conflict`; `invalid-value`: the schema rejects the value, which is not
@@ -133,15 +133,15 @@ export class Config<T> extends LastValidValue<T> {
    */
   async set(value: T, options: RequestOptions = {}): Promise<number> {
     const encoded = encodeValue(this.#codec, value)
-    return this.#put(encoded, await this.findModRevision(this.key, options), options)
+    return this.write(this.key, checkDecodable(this.#codec, encoded, this.key), options)
   }
 
   /**
    * Changes the value once it has been read. After a conflict, `change` gets the new value.
    * Concurrent updates through one client run one after another. `signal` and `timeoutMs` also end
-   * the wait for `change`.
+   * the wait for `change`, which the client's `timeoutMs` does not.
    *
-   * Of a JSON value, it writes only the fields that `change` has changed.
+   * It stores what {@link set} would, but keeps what a schema has left out or converted.
    *
    * If `change` does not return, other updates continue after 1 s.
    *
@@ -166,7 +166,11 @@ export class Config<T> extends LastValidValue<T> {
       label: `the update of the configuration ${this.key}`,
       getObstacle: () => obstacle,
     }
-    const lock = new KeyedLock(this.client, 'advisory')
+    const { client } = this
+    const lock = new KeyedLock(client, 'advisory')
+    /** While others have their turn, the client's time limit runs only in an outage. */
+    let isInLine = false
+    let [isInCallback, callbackMs] = [false, 0]
     /** Returns undefined after a conflict that may be retried. */
     const attempt = async (waiting: WaitContext, isLast: boolean): Promise<number | undefined> => {
       obstacle = 'other updates are in front'
@@ -178,30 +182,43 @@ export class Config<T> extends LastValidValue<T> {
       const kv = stored ?? (this.isDefault ? undefined : this.#valid.kv)
       // Only the codec can copy an instance of a class.
       const current = copyData(kv ? kv.decode(this.#codec) : this.getOriginal())
+      const calledAtMs = client.clock.now()
+      isInCallback = true
       const value = await waiting.race(Promise.resolve(change(current)), 0)
+      isInCallback = false
+      callbackMs = client.clock.now() - calledAtMs
       obstacle = undefined
-      const bytes = encodeChange(this.#codec, Buffer.from(this.key), kv?.value, value)
+      const encoded = encodeChange(this.#codec, Buffer.from(this.key), kv?.value, value)
+      const bytes = checkDecodable(this.#codec, encoded, this.key)
       const request = { ...options, signal: waiting.signal }
       try {
-        return await this.#put(bytes, stored?.modRevision ?? 0, request)
+        return await this.replace(this.key, bytes, stored?.modRevision ?? 0, request)
       } catch (error) {
         if (!hasCode(error, 'conflict') || isLast) throw error
       }
+      noteResponse(client)
       return undefined
     }
-    return runOperation(this.client, info, { signal, timeoutMs }, async (waiting) => {
-      await this.storedKeys.ready(
-        withClientTimeout(this.client, { signal: waiting.signal, timeoutMs }),
-      )
+    return runOperation(client, info, { signal, timeoutMs }, async (waiting) => {
+      const silenceMs = client.timeoutMs
+      if (timeoutMs === undefined && silenceMs !== undefined) {
+        const getLeftMs = startTimeLimit(client, {})
+        const isIdle = () => isInCallback || (isInLine && !findOutage(client, silenceMs))
+        waiting.timeOutWhenDue(silenceMs, () => (isIdle() ? silenceMs : getLeftMs() + callbackMs))
+      }
+      await this.storedKeys.ready({ signal: waiting.signal })
       const contention = new Contention(waiting)
       try {
         for (let tries = 1; ; tries++) {
-          const startedAtMs = this.client.clock.now()
+          const startedAtMs = client.clock.now()
           const revision = await attempt(waiting, tries === UPDATE_TRIES_MAX)
           if (revision !== undefined) return revision
           obstacle = 'other updates are in front'
-          await contention.wait(this.key, tries > 1, this.client.clock.now() - startedAtMs)
+          isInLine = true
+          if (await contention.wait(this.key, tries > 1, client.clock.now() - startedAtMs))
+            noteResponse(client)
           obstacle = undefined
+          isInLine = false
           await this.storedKeys.get(this.key, { consistent: true, signal: waiting.signal })
         }
       } finally {
@@ -209,13 +226,6 @@ export class Config<T> extends LastValidValue<T> {
         contention.end()
       }
     })
-  }
-
-  async #put(encoded: Bytes, modRevision: number, options: RequestOptions): Promise<number> {
-    const bytes = checkDecodable(this.#codec, encoded, this.key)
-    const revision = await guardedPut(this.client, this.key, bytes, modRevision, options)
-    await this.reached(revision)
-    return revision
   }
 }
 

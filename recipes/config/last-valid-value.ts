@@ -20,6 +20,7 @@ import {
 } from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
 import { isPromise } from '../core/checks/promises.js'
+import { guardedPut } from '../core/commits/guarded-put.js'
 import {
   createFailureReporter,
   type FailureReporter,
@@ -29,7 +30,7 @@ import { PendingWork } from '../core/pending/pending-work.js'
 import { Problems } from '../core/problems.js'
 import { BackOff } from '../core/retry/back-off.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
-import { withClientTimeout } from '../core/waiting/wait-context.js'
+import { noteResponse, runRequests } from '../core/waiting/run-requests.js'
 
 /** Events that a configuration emits. */
 export interface ConfigEvents<T> {
@@ -224,22 +225,33 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     return this
   }
 
-  /** @internal Returns the revision at which this process has read a key, once it has; 0 if missing. */
-  protected async findModRevision(key: string, options: RequestOptions): Promise<number> {
+  /** @internal Writes a key, unless it has changed since this process read it. Waits for the first read. */
+  protected write(key: string, bytes: Uint8Array, options: RequestOptions): Promise<number> {
     checkOptionNames(options, REQUEST_NAMES)
     const [keys, { signal, timeoutMs }] = [this.storedKeys, options]
-    if (!this.#isLoaded) await keys.ready(withClientTimeout(this.client, { signal, timeoutMs }))
-    return keys.get(key)?.modRevision ?? 0
+    const info = { label: `the write of the configuration ${key}` }
+    return runRequests(this.client, info, { signal, timeoutMs }, async ({ signal }) => {
+      // A cache that is being opened again may bring a value which this process has not seen.
+      const isStale = this.#isLoaded && this.#staleSinceMs !== undefined
+      const seen = isStale ? this.#revision : Number.POSITIVE_INFINITY
+      if (isStale || !this.#isLoaded) await keys.ready({ signal })
+      const modRevision = Math.min(keys.get(key)?.modRevision ?? 0, seen)
+      return this.replace(key, bytes, modRevision, { ...options, signal })
+    })
   }
 
-  /** Waits until this revision has been read. */
-  protected async reached(revision: number): Promise<void> {
-    try {
-      await this.#cache.waitFor(revision)
-    } catch (error) {
-      // The write has succeeded, and a closed configuration has no value to bring up to date.
-      if (!this.#closing.signal.aborted) throw error
-    }
+  /** @internal Writes a key that has this revision, and waits for the read until the signal aborts. */
+  protected async replace(
+    key: string,
+    bytes: Uint8Array,
+    modRevision: number,
+    options: RequestOptions & { readonly signal: AbortSignal },
+  ): Promise<number> {
+    const revision = await guardedPut(this.client, key, bytes, modRevision, options)
+    noteResponse(this.client)
+    // The write has succeeded, even if the value cannot be brought up to date.
+    await this.#cache.waitFor(revision, { signal: options.signal }).catch(() => {})
+    return revision
   }
 
   /** Stops watching the store. Idempotent. */

@@ -28,6 +28,7 @@ import { retryUntilAborted, retryUntilSettled } from '../core/retry/retry-until-
 import { runOperation } from '../core/waiting/operation.js'
 import { withTimeLimit } from '../core/waiting/time-limit.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
+import { shareWaitLimit } from '../core/waiting/wait-limit.js'
 import { isCallerTimeout } from '../core/waiting/wait-timeout.js'
 import { findEnclosingLocks } from '../locks/enclosing-locks.js'
 import type { Lock, Mutex } from '../locks/mutex.js'
@@ -156,14 +157,16 @@ export class OnceCall {
     const isNested = findEnclosingLocks().some(({ key }) => key?.startsWith(`${this.#mutex.name}/`))
     const defaultMs = isNested ? NESTED_WAIT_MS : Number.POSITIVE_INFINITY
     const { signal, waitMs } = toLockWait(this.#options, defaultMs)
+    const limit = shareWaitLimit(this.#client, waitMs)
     const pending = new PendingWork(this.#client, this.#key)
-    const { record, revision } = await pending.track(this.#read(signal))
-    const found = record ?? (await this.#mutex.tryAcquire({ signal }))
+    const { record, revision } = await pending.track(this.#read(signal, limit.forRequest()))
+    const found =
+      record ?? (await this.#mutex.tryAcquire({ signal, timeoutMs: limit.forRequest() }))
     if (found !== undefined) return found
     const stop = new AbortController()
     const removeListener = signal && onAbort(signal, () => stop.abort(signal.reason))
     const watch = new AbortController()
-    const acquired = this.#mutex.acquire({ waitMs, signal: stop.signal })
+    const acquired = this.#mutex.acquire({ waitMs: limit.forWait(), signal: stop.signal })
     let first: string | Lock | undefined
     try {
       first = await Promise.race([acquired, this.#waitForRecord(revision, watch.signal)])
@@ -176,9 +179,9 @@ export class OnceCall {
     }
   }
 
-  async #read(signal: AbortSignal | undefined) {
+  async #read(signal: AbortSignal | undefined, timeoutMs?: number) {
     const range = { from: this.#key, to: `${this.#key}\0` }
-    const { kvs, revision } = await this.#client.kv.getAll(range, { signal })
+    const { kvs, revision } = await this.#client.kv.getAll(range, { signal, timeoutMs })
     return { record: kvs[0]?.text(), revision }
   }
 

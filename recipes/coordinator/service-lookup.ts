@@ -108,13 +108,20 @@ export class ServiceLookup {
       signal.throwIfAborted()
       try {
         const service = this.#used.find(requested)
-        return service ? pick(service) : await this.#used.load(requested, pick)
+        if (service !== undefined) return pick(service)
+        return await this.#used.load(requested, pick, limitLoad(waitMs, endMs - clock.now()))
       } catch (cause) {
         if (!isTransient(cause)) throw cause
         if (clock.now() >= endMs) throw createUnreachableError(name, waitMs, NONE_IS_UP, cause)
       }
     }
   }
+}
+
+/** Returns the time limit for an attempt to load, when `leftMs` of the call's `waitMs` are left. */
+export function limitLoad(waitMs: number, leftMs: number): number {
+  const extraMs = Math.max(0, LOAD_MS - waitMs)
+  return Math.min(LOAD_MS, Math.max(RETRY_MS, Math.ceil(leftMs + extraMs)))
 }
 
 /** Returns the key for a pick. One policy applies to all services, so a call need not have a key. */

@@ -169,6 +169,14 @@ export function createOutcomeUnknownError(error: ConclaveError): ConclaveError {
   )
 }
 
+/** Returns a plain {@link ConclaveError} with `outcomeUnknown` and the same code, and others as they are. */
+export function withOutcomeUnknown(error: unknown): unknown {
+  if (!(error instanceof ConclaveError) || error.constructor !== ConclaveError) return error
+  if (error.outcomeUnknown) return error
+  const { code, message, cause, etcd, timeoutReason } = error
+  return new ConclaveError(code, message, { cause, etcd, timeoutReason, outcomeUnknown: true })
+}
+
 /**
  * Ignores a {@link LostError}, since the abort signal of the lost object has already reported it.
  * Throws everything else.

@@ -22,12 +22,9 @@ import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import { Session } from '../core/session/session.js'
 import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
-import { runOperation } from '../core/waiting/operation.js'
-import {
-  type WaitContext,
-  type WaitOptions,
-  withClientTimeout,
-} from '../core/waiting/wait-context.js'
+import { noteResponse, runRequests } from '../core/waiting/run-requests.js'
+import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
+import { WAIT_NAMES } from '../core/waiting/wait-context.js'
 import { waitForChange } from '../core/waiting/wait-for-change.js'
 import type { WaitLimitOptions } from '../core/waiting/wait-limit.js'
 import { acquireWithin } from '../locks/acquire-within.js'
@@ -158,14 +155,17 @@ export class WorkerIds {
    * Acquires an id if one is free and no other client is acquiring one at that moment. Otherwise
    * returns undefined. Concurrent calls on one client run one after another.
    */
-  tryAcquire(options: WaitOptions = {}): Promise<WorkerId | undefined> {
+  async tryAcquire(options: WaitOptions = {}): Promise<WorkerId | undefined> {
+    checkOptionNames(options, WAIT_NAMES)
     const { client } = this.#sessionRunner
-    return runOperation(client, { label: this.#label }, options, (outer) => {
-      const acquire = () =>
-        this.#runWithSession(
-          withClientTimeout(client, { ...options, signal: outer.signal }),
-          (session, waiting) => this.#acquireId(session, waiting, false),
+    return runRequests(client, { label: this.#label }, options, (outer) => {
+      const acquire = async () => {
+        const worker = await this.#runWithSession({ signal: outer.signal }, (session, waiting) =>
+          this.#acquireId(session, waiting, false),
         )
+        noteResponse(client)
+        return worker
+      }
       return withKeyedLock(outer, `worker-id ${this.name}`, acquire, 'advisory')
     })
   }

@@ -23,7 +23,13 @@ import {
 import { copyData, getSharedCopy } from '../core/cached-values.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
-import { isTransient, NotHeldError, TakenError } from '../core/errors.js'
+import {
+  hasCode,
+  isTransient,
+  NotHeldError,
+  TakenError,
+  withOutcomeUnknown,
+} from '../core/errors.js'
 import {
   createEmittingListener,
   FAILURE_EVENTS,
@@ -202,14 +208,19 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
 
   /**
    * Puts the key, and keeps it in the store until {@link close}. If the wait fails, the node keeps
-   * trying in the background.
+   * trying in the background, and the error has `outcomeUnknown`.
    *
    * @throws the same errors as {@link ready}.
    */
   async start(options: WaitOptions = {}): Promise<void> {
     checkOptionNames(options, WAIT_NAMES)
+    this.begin()
+    return this.#waitForWrite(options)
+  }
+
+  /** @internal Like {@link start}, without the wait. */
+  begin(): void {
     if (this.#state === 'new') this.#startRun()
-    return this.ready(options)
   }
 
   /**
@@ -244,7 +255,8 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   /**
    * Changes the value, and waits until the key has it. Resolves at once while the node is paused or
    * not started. If there are several updates in quick succession, only the last may be written.
-   * The wait has the client's `timeoutMs` by default; after it, the value is still written later.
+   * The wait has the client's `timeoutMs` by default. After it, the value is still written later, so
+   * the error has `outcomeUnknown`.
    *
    * @throws {ConclaveError} `invalid-argument`: the value cannot be encoded. Otherwise the same as
    *   {@link ready}.
@@ -256,7 +268,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     this.#value = copyData(value)
     this.#updateCount++
     this.#reconciler?.wake()
-    if (this.#state === 'started') await this.ready(withClientTimeout(this.client, options))
+    if (this.#state === 'started') await this.#waitForWrite(withClientTimeout(this.client, options))
   }
 
   /**
@@ -277,7 +289,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   async resume(options: WaitOptions = {}): Promise<void> {
     checkOptionNames(options, WAIT_NAMES)
     if (this.#state === 'paused') this.#startRun()
-    return this.ready(options)
+    return this.#waitForWrite(options)
   }
 
   /**
@@ -293,6 +305,16 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** The write goes on after the wait has ended, which the error must say. */
+  async #waitForWrite(options: WaitOptions): Promise<void> {
+    try {
+      await this.ready(options)
+    } catch (error) {
+      const isWaitOver = isTransient(error) || hasCode(error, 'cancelled')
+      throw isWaitOver && this.#state === 'started' ? withOutcomeUnknown(error) : error
+    }
   }
 
   async #close(): Promise<void> {

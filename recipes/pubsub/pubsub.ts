@@ -36,6 +36,7 @@ import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { runRequests } from '../core/waiting/run-requests.js'
 import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import { Cleaner } from './cleaner.js'
 import { Listener, type TopicHandler, type TopicListener } from './listener.js'
 import { Publisher } from './publisher.js'
@@ -380,25 +381,14 @@ export class TopicCursor {
     checkInteger(message.revision, 'message.revision', 1)
     const value = formatRevision(message.revision)
     const info = { label: `the update of the cursor '${this.#key}'` }
-    await runOperation(
-      this.#client,
-      info,
-      withClientTimeout(this.#client, options),
-      async (waiting) => {
-        const ack = async () => {
-          waiting.throwIfEnded()
-          await this.#client
-            .txn()
-            .if(compare(this.#key).value('>', value))
-            .else(op.put(this.#key, value))
-            .commit({ signal: waiting.signal })
-          return true
-        }
-        const shouldStop = () => waiting.hasEnded || this.#client.closed
-        if (await retryUntilSettled(this.#client, shouldStop, ack, waiting.signal)) return
-        waiting.throwIfEnded()
-        throw new ConclaveError('closed', 'The client is closed. Create a new one.')
-      },
+    await runOperation(this.#client, info, withClientTimeout(this.#client, options), (waiting) =>
+      retryWhileWaiting(waiting, () =>
+        this.#client
+          .txn()
+          .if(compare(this.#key).value('>', value))
+          .else(op.put(this.#key, value))
+          .commit({ signal: waiting.signal }),
+      ),
     )
   }
 

@@ -8,7 +8,9 @@
 
 import { domainToUnicode } from 'node:url'
 import { ConclaveError, type Timer } from '../../client/index.js'
+import { getRunningClock } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
+import { withTimeLimit } from '../core/waiting/time-limit.js'
 import { findSpellings } from './find-spellings.js'
 import type { Registry } from './registry.js'
 import type { Service } from './service.js'
@@ -82,17 +84,22 @@ export class HttpServices {
   /**
    * Loads the view for a name, and calls `use` with it while it is certain to be open.
    *
+   * @param timeoutMs limits each wait for the cluster. Default: that of the constructor.
    * @throws {ConclaveError} `unavailable`: the spelling is ambiguous or cannot be looked up; the
    *   errors of `Service.ready`.
    */
-  async load<T>({ name, isHost }: RequestedName, use: (service: Service) => T): Promise<T> {
+  async load<T>(
+    { name, isHost }: RequestedName,
+    use: (service: Service) => T,
+    timeoutMs = this.#readyTimeoutMs,
+  ): Promise<T> {
     const entry = this.#use(name) ?? this.#open(name)
     entry.waiting++
     try {
-      await entry.service.ready({ timeoutMs: this.#readyTimeoutMs })
-      const spelling = await this.#findSpelling(entry, isHost)
+      await entry.service.ready({ timeoutMs })
+      const spelling = await this.#findSpelling(entry, isHost, timeoutMs)
       if (spelling === undefined || spelling === name) return use(entry.service)
-      return await this.load({ name: spelling, isHost: false }, use)
+      return await this.load({ name: spelling, isHost: false }, use, timeoutMs)
     } finally {
       entry.waiting--
       this.#limitEmptyViews(entry)
@@ -130,7 +137,11 @@ export class HttpServices {
     return entry
   }
 
-  async #findSpelling(entry: Entry, isHost: boolean): Promise<string | undefined> {
+  async #findSpelling(
+    entry: Entry,
+    isHost: boolean,
+    timeoutMs: number,
+  ): Promise<string | undefined> {
     const { client, name, connected } = entry.service
     if (entry.isExact) return undefined
     if (!isHost) return decodeName(name)
@@ -141,7 +152,13 @@ export class HttpServices {
       })
       entry.search = { result, untilMs: Number.POSITIVE_INFINITY }
     }
-    entry.spelling = await entry.search.result
+    const message = `The cluster did not respond within ${timeoutMs} ms to the search for the service '${name}'. Check the endpoints and the cluster.`
+    const fail = () => Promise.reject(new ConclaveError('deadline-exceeded', message))
+    const { result } = entry.search
+    // The search has a limit of its own, and other requests may share it.
+    entry.spelling = await (timeoutMs < this.#readyTimeoutMs
+      ? withTimeLimit({ clock: getRunningClock(client.clock) }, result, timeoutMs, fail)
+      : result)
     return entry.spelling
   }
 

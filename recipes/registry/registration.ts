@@ -121,7 +121,8 @@ export class Registration implements AsyncDisposable {
 
   /** @internal Registers the instance and keeps it registered. */
   start(options: WaitOptions): Promise<void> {
-    return this.#node.start(options)
+    this.#node.begin()
+    return this.#node.ready(options)
   }
 
   /** Resolves when the latest state is in the store. Throws the errors of `Registry.register`. */

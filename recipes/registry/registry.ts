@@ -9,7 +9,7 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkObject, checkOptionNames, type Known } from '../../client/internal.js'
+import { checkObject, checkOptionNames, type Known, readProperty } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
 import type { Owner } from '../core/owner.js'
@@ -139,7 +139,8 @@ export class Registry implements AsyncDisposable {
       this.#forget(registration)
       // Report the first error soon, even if the cleanup takes longer.
       const closed = registration.close().catch(() => {})
-      await waitAtMost(this.client, closed, WITHDRAW_TIMEOUT_MS)
+      if (readProperty(error, 'timeoutReason') !== 'unavailable')
+        await waitAtMost(this.client, closed, WITHDRAW_TIMEOUT_MS)
       throw error
     }
     return registration

@@ -15,7 +15,7 @@ import type { HttpServices } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
 import type { Service } from '../../registry/service.js'
-import { createUnreachableError, NONE_IS_UP, RETRY_MS } from '../service-lookup.js'
+import { createUnreachableError, limitLoad, NONE_IS_UP, RETRY_MS } from '../service-lookup.js'
 
 /** Upper bound on the times that a request is repeated after its connection broke. */
 const REPEATS_MAX = 2
@@ -66,7 +66,7 @@ export class ServiceCall {
     if (port !== '') return false
     if (this.#responders.size === 0 || this.#responders.has(hostname)) return true
     if (/[.:]/.test(hostname)) return false
-    return this.#useService(hostname, ({ size }) => size > 0).catch(() => false)
+    return this.#useService(hostname, this.#waitMs, ({ size }) => size > 0).catch(() => false)
   }
 
   /** Tries the instances of a service until one responds. */
@@ -80,7 +80,7 @@ export class ServiceCall {
     let silence: Error | undefined
     for (let target = this.#responders.get(name); ; target = undefined) {
       signal.throwIfAborted()
-      target ??= await this.#pick(name, tried).catch((error) => {
+      target ??= await this.#pick(name, tried, endMs - clock.now()).catch((error) => {
         if (!isTransient(error)) throw error
         if (tried.length === 0) cause = error
         return undefined
@@ -114,8 +114,8 @@ export class ServiceCall {
     }
   }
 
-  #pick(name: string, tried: readonly Instance[]): Promise<Target> {
-    return this.#useService(name, (service) => {
+  #pick(name: string, tried: readonly Instance[], leftMs: number): Promise<Target> {
+    return this.#useService(name, leftMs, (service) => {
       this.#lack = service.protocolMismatch ?? NONE_IS_UP
       const picked = service.pick({
         key: this.#getKey(service),
@@ -125,10 +125,11 @@ export class ServiceCall {
     })
   }
 
-  async #useService<T>(name: string, use: (service: Service) => T): Promise<T> {
+  async #useService<T>(name: string, leftMs: number, use: (service: Service) => T): Promise<T> {
     const requested = { name, isHost: true }
     const service = this.#services.find(requested)
-    return service === undefined ? this.#services.load(requested, use) : use(service)
+    if (service !== undefined) return use(service)
+    return this.#services.load(requested, use, limitLoad(this.#waitMs, leftMs))
   }
 
   #createUnavailableError(name: string, tried: readonly Instance[], cause: unknown): ConclaveError {

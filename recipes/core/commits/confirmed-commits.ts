@@ -42,7 +42,7 @@ export interface CommitResult {
 /** A marker adds this many conditions to a transaction, and the same number of writes and reads. */
 export const MARKER_OPS = 1
 
-/** Maximum time to find out the outcome of a commit after its wait has ended, in milliseconds. */
+/** Maximum time to find out the outcome of a commit after its wait was aborted, in milliseconds. */
 const RESOLVE_TIMEOUT_MS = 1_000
 /** Upper bound on marker leases that may expire during one commit. */
 const LOST_LEASES_MAX = 3
@@ -104,7 +104,7 @@ export class ConfirmedCommits {
   async commit(transaction: TransactionSpec, waiting: WaitContext): Promise<CommitResult> {
     waiting.throwIfEnded()
     if (!this.#needsMarker) return commitWithoutMarker(this.#client, transaction, waiting)
-    return awaitCommit(this.#commit(transaction, waiting), waiting)
+    return this.#commit(transaction, waiting)
   }
 
   /**
@@ -150,15 +150,16 @@ export class ConfirmedCommits {
 
   async #commit(transaction: TransactionSpec, waiting: WaitContext): Promise<CommitResult> {
     for (let lostLeases = 0; ;) {
-      const marker = await this.#markers.acquire()
+      const marker = await waiting.race(this.#markers.acquire(), 0)
       try {
         if (waiting.hasEnded) throw createAbortError(waiting)
-        const result = await this.#attempt(transaction, marker, waiting)
+        const result = await awaitCommit(this.#attempt(transaction, marker, waiting), waiting)
         this.#markers.release(marker)
         if (result !== undefined) return result
       } catch (error) {
         const isDefinite = error instanceof ConclaveError && !error.outcomeUnknown
-        const isExpired = isLeaseLost(error) && !(await this.#isLeaseAlive(marker.lease))
+        const isExpired =
+          isLeaseLost(error) && !(await waiting.race(this.#isLeaseAlive(marker.lease), 0))
         if (isDefinite && !isExpired) this.#markers.release(marker)
         if (!isExpired || ++lostLeases === LOST_LEASES_MAX) throw error
         this.#markers.discardLease(marker.lease)
@@ -194,7 +195,7 @@ export class ConfirmedCommits {
         .if(...conditions, compare(marker.key).modRevision('=', marker.revision))
         .then(...writes, op.put(marker.key, useNumber, { lease }))
         .else(...reads, op.get(marker.key))
-        .commit()
+        .commit(waiting.requestLimit)
       if (succeeded) {
         marker.revision = revision
         return { succeeded, responses: [], revision }
@@ -264,14 +265,14 @@ export async function commitWithoutMarker(
     .then(...writes)
     .else(...reads)
   if (rebase !== undefined) txn.allowRebase(rebase)
-  return awaitCommit(txn.commit(), waiting)
+  return awaitCommit(txn.commit(waiting.requestLimit), waiting)
 }
 
 /** Awaits a commit until its wait ends. */
 export async function awaitCommit<T>(running: Promise<T>, waiting: WaitContext): Promise<T> {
   const settle = trackRequest(waiting.client)
   try {
-    return await waiting.race(running, RESOLVE_TIMEOUT_MS)
+    return await waiting.race(running, RESOLVE_TIMEOUT_MS, 0)
   } catch (error) {
     if (waiting.hasEnded && error === waiting.endError)
       throw createOutcomeUnknownError(error as ConclaveError)

@@ -11,7 +11,8 @@ const TRIES_MAX = 3
  *
  * If the outcome is unknown, the same put is retried. If it then finds a different mod revision but
  * the new value, the first put was applied. Another client may have written the same value
- * instead, which makes no difference to the caller.
+ * instead, which makes no difference to the caller. If it finds another value, the first put may
+ * have been applied and overwritten, so the outcome stays unknown.
  *
  * @param modRevision expected mod revision; 0 if the key must not exist.
  * @returns the revision of the put.
@@ -25,7 +26,7 @@ export async function guardedPut(
   modRevision: number,
   options: RequestOptions,
 ): Promise<number> {
-  let mayBeApplied = false
+  let unknown: ConclaveError | undefined
   for (let tries = 1; ; tries++) {
     try {
       const result =
@@ -34,16 +35,16 @@ export async function guardedPut(
           : await client.kv.replace(key, value, modRevision, options)
       if (result.succeeded) return result.revision
       const { existing } = result
-      if (mayBeApplied && existing !== null && Buffer.compare(existing.value, value) === 0)
+      if (unknown && existing !== null && Buffer.compare(existing.value, value) === 0)
         return existing.modRevision
       throw new ConclaveError(
         'conflict',
         `Another client changed the key ${key}. Read it again before you write.`,
       )
     } catch (error) {
-      if (!isOutcomeUnknown(error)) throw error
+      if (!isOutcomeUnknown(error)) throw unknown ?? error
       if (tries === TRIES_MAX || options.signal?.aborted) throw error
-      mayBeApplied = true
+      unknown = error
     }
   }
 }

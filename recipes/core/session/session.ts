@@ -13,12 +13,14 @@ import {
   shareWithCopies,
   sleep,
   type WaitingKeys,
+  withTimeLeft,
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
 import { isTransient, type LossReason, LostError } from '../errors.js'
 import type { LossFinding } from '../losses/loss.js'
 import { reportLoss } from '../losses/loss-reports.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { withClientTimeout } from '../waiting/wait-context.js'
 import { abandonLease, reclaimLease, revokeAbandonedLeases } from './abandoned-leases.js'
 import { CLOSE_TIMEOUT_MS } from './closing.js'
 import { assertNoNotice, grantNotice, revokeNotice } from './closing-notice.js'
@@ -146,11 +148,12 @@ export class Session implements AsyncDisposable {
     checkSessionOptions(options, ttlSeconds)
     // Programs that have not asked for `releaseOn` may resume any lease.
     const isTransferable = !isBound(options) || IS_DEFAULT in options
-    const lease = await grantLease(client, ttlSeconds, options, isTransferable)
+    const left = withTimeLeft(client.clock, source ? options : withClientTimeout(client, options))
+    const lease = await grantLease(client, ttlSeconds, left, isTransferable)
     revokeAbandonedLeases(client)
     const session = new Session(client, lease, options, source)
     const { binding } = session.#renewal
-    if (binding !== undefined) await waitForBinding(client, binding, options)
+    if (binding !== undefined) await waitForBinding(client, binding, left)
     return session
   }
 
@@ -189,8 +192,9 @@ export class Session implements AsyncDisposable {
       throw new ConclaveError('failed-precondition', text)
     }
     assertFree()
-    await assertNoNotice(client, leaseId, options)
-    const lease = await renewLease(client, leaseId, options)
+    const left = withTimeLeft(client.clock, options)
+    await assertNoNotice(client, leaseId, left)
+    const lease = await renewLease(client, leaseId, left)
     assertFree()
     checkSessionOptions(options, lease.ttlSeconds)
     reclaimLease(client, leaseId)

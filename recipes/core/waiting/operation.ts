@@ -1,7 +1,8 @@
 /** Runs a recipe's operation within the caller's time limit. */
 
-import type { Keyspace } from '../../../client/index.js'
+import type { ConclaveError, Keyspace } from '../../../client/index.js'
 import { readProperty } from '../../../client/internal.js'
+import { createOutcomeUnknownError, isOutcomeUnknown } from '../errors.js'
 import { WaitContext, type WaitOptions } from './wait-context.js'
 import { createTimeoutError } from './wait-timeout.js'
 
@@ -34,7 +35,10 @@ export async function runOperation<T>(
     return await run(waiting)
   } catch (error) {
     // The client wraps the signal's reason in an error of its own.
-    throw isAbortedBy(waiting, error) ? waiting.endError : error
+    if (!isAbortedBy(waiting, error)) throw error
+    if (!isOutcomeUnknown(error)) throw waiting.endError
+    const end = waiting.endError as ConclaveError
+    throw end.timeoutReason === undefined ? error : createOutcomeUnknownError(end)
   } finally {
     waiting.close()
   }
@@ -55,11 +59,7 @@ export function createOperationTimeout(
   })
 }
 
-/**
- * Whether the error only reports that the wait was aborted. False if a write may have been applied,
- * because the caller must be told.
- */
+/** Whether the end of the wait has caused the error. */
 function isAbortedBy({ signal }: WaitContext, error: unknown): boolean {
-  const isCause = signal.aborted && readProperty(error, 'cause') === signal.reason
-  return isCause && readProperty(error, 'outcomeUnknown') !== true
+  return signal.aborted && readProperty(error, 'cause') === signal.reason
 }

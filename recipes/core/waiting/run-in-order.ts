@@ -1,7 +1,7 @@
 /** Runs the calls of one client that change the same key one after the other. */
 
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
-import { KeyedLock, type KeyedLockMode } from '../../../client/internal.js'
+import { KeyedLock, type KeyedLockMode, withTimeLeft } from '../../../client/internal.js'
 import { noteResponse, runRequests, startTimeLimit } from './run-requests.js'
 
 /**
@@ -18,14 +18,15 @@ export async function runInOrder<Options extends RequestOptions, T>(
   call: (options: Options) => Promise<T>,
 ): Promise<T> {
   const lock = new KeyedLock(client, mode)
-  let left = options
+  let left = withTimeLeft(client.clock, options)
   try {
     if (!lock.tryAcquire(key)) {
       const wait = { signal: options.signal, timeoutMs: options.timeoutMs }
       const getLeftMs = startTimeLimit(client, wait)
       const info = { label: `Earlier calls that change '${key}'` }
       await runRequests(client, info, wait, (waiting) => lock.acquire(key, waiting))
-      left = { ...options, timeoutMs: Math.max(1, Math.ceil(getLeftMs())) }
+      if (options.timeoutMs === undefined)
+        left = { ...options, timeoutMs: Math.max(1, Math.ceil(getLeftMs())) }
     }
     const result = await call(left)
     noteResponse(client)

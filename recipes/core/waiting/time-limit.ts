@@ -13,20 +13,22 @@ type Start = AbortSignal | ((listener: () => void) => () => void)
 /**
  * Awaits a promise for at most `timeoutMs` milliseconds.
  *
+ * @param timeoutMs a function is called when the limit starts.
  * @param onTimeout returns the result for the case that the time is up.
  * @param from Default: the limit starts now.
  */
 export function withTimeLimit<T>(
   { clock }: Pick<Keyspace, 'clock'>,
   promise: Promise<T>,
-  timeoutMs: number,
+  timeoutMs: number | (() => number),
   onTimeout: () => T | Promise<T>,
   from?: Start,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     let timer: Timer | undefined
     const start = () => {
-      timer = clock.after(timeoutMs, () => resolve(onTimeout()))
+      const ms = typeof timeoutMs === 'number' ? timeoutMs : timeoutMs()
+      timer = clock.after(ms, () => resolve(onTimeout()))
     }
     if (from === undefined) start()
     const removeListener = typeof from === 'function' ? from(start) : from && onAbort(from, start)

@@ -35,7 +35,8 @@ export interface WaitOptions {
    */
   readonly signal?: AbortSignal | undefined
   /**
-   * How long the cluster has to complete the call, in milliseconds. Fails with `unavailable` if no
+   * Time limit for the whole call, including its wait behind this process's other calls, in
+   * milliseconds. Fails with `unavailable` if no
    * member can be reached, and otherwise with `deadline-exceeded`. Default: the client's `timeoutMs`, or no limit
    * for `stm` and for calls such as `start` that wait for background work. A blocked event loop
    * extends the limit, so that the client can read what has arrived.
@@ -66,6 +67,9 @@ const BLOCK_LIMIT = Symbol('block limit')
 /** Bounds on the interval at which a wait beyond its `waitMs` looks for an obstacle. */
 const BLOCK_CHECK_MS_MIN = 5
 const BLOCK_CHECK_MS_MAX = 200
+
+/** A request with the same limit as its wait fails at most this much later, in milliseconds. */
+const SAME_LIMIT_MS = 10
 
 /** Returns options whose wait also has this limit. */
 export function withBlockLimit<T extends WaitOptions>(options: T, limit: BlockLimit): T {
@@ -193,6 +197,14 @@ export class WaitContext {
     return this.#endError
   }
 
+  /** Options for a request that must end with the time limit. Cheaper than {@link signal}. */
+  get requestLimit(): Pick<WaitOptions, 'timeoutMs'> | undefined {
+    if (this.#timeoutMs === undefined) return this.#outer?.requestLimit
+    const leftMs = Math.ceil(this.#startedAtMs + this.#timeoutMs - this.#clock.now())
+    const isShorter = leftMs < (this.client.timeoutMs ?? Number.POSITIVE_INFINITY)
+    return isShorter ? { timeoutMs: Math.max(1, leftMs) } : undefined
+  }
+
   /** Whether the caller has stopped waiting. If so, release whatever has been acquired. */
   get isClosed(): boolean {
     return this.#isClosed
@@ -252,10 +264,18 @@ export class WaitContext {
   /**
    * Awaits a promise. If the promise is still pending `graceMs` milliseconds after the end of the
    * wait, rejects with the error that ended it, unless the context has been closed by then.
+   * A cluster that has let the time limit pass gets no such grace.
+   *
+   * @param busyGraceMs applies if others were to blame for a timeout.
    */
-  race<T>(promise: Promise<T>, graceMs: number): Promise<T> {
+  race<T>(promise: Promise<T>, graceMs: number, busyGraceMs = graceMs): Promise<T> {
     const onTimeout = () => (this.#isClosed ? promise : Promise.reject(this.#endError))
-    return withTimeLimit({ clock: this.#clock }, promise, graceMs, onTimeout, (start) =>
+    const getGraceMs = () => {
+      const reason = this.#timeoutReason
+      if (reason === undefined) return graceMs
+      return Math.min(graceMs, SAME_LIMIT_MS + (reason === 'busy' ? busyGraceMs : 0))
+    }
+    return withTimeLimit({ clock: this.#clock }, promise, getGraceMs, onTimeout, (start) =>
       this.onEnd(start),
     )
   }
@@ -291,6 +311,12 @@ export class WaitContext {
       listener(this.#endError)
     }
     return () => link.remove()
+  }
+
+  /** Why this wait has timed out, or one that it is part of. */
+  get #timeoutReason(): unknown {
+    const own = readProperty(this.#endError, 'timeoutReason')
+    return own !== undefined || this.#outer === undefined ? own : this.#outer.#timeoutReason
   }
 
   #checkAlive(): void {

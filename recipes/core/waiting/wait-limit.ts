@@ -5,7 +5,13 @@
  * ends only when others are known to block the call, or when the cluster's own time is up.
  */
 
-import { checkNotNegative, checkOptionNames, type Known } from '../../../client/internal.js'
+import type { Keyspace } from '../../../client/index.js'
+import {
+  checkNotNegative,
+  checkOptionNames,
+  getRunningClock,
+  type Known,
+} from '../../../client/internal.js'
 import { type BlockLimit, type WaitOptions, withBlockLimit } from './wait-context.js'
 
 /** Options for calls that wait for other processes, as for a lock, a barrier or an item. */
@@ -34,6 +40,25 @@ export const RESPONSE_MS = 2_000
 /** Returns whether a wait may be over before the cluster has responded. */
 export function isShortWait(waitMs: number | undefined): waitMs is number {
   return waitMs !== undefined && waitMs < RESPONSE_MS
+}
+
+/** Starts the `waitMs` of a call that sends requests before it waits. A short one applies to each step. */
+export function shareWaitLimit(client: Keyspace, waitMs = Number.POSITIVE_INFINITY) {
+  const clock = getRunningClock(client.clock)
+  const startMs = clock.now()
+  const getSpentMs = () => (waitMs < RESPONSE_MS ? 0 : clock.now() - startMs)
+  return {
+    /** Returns the `timeoutMs` of the next request; undefined for the client's. */
+    forRequest(): number | undefined {
+      const leftMs = Math.max(1, Math.ceil(Math.max(waitMs, RESPONSE_MS) - getSpentMs()))
+      return leftMs < (client.timeoutMs ?? Number.POSITIVE_INFINITY) ? leftMs : undefined
+    },
+    /** Returns the `waitMs` of the wait. Only whole seconds count, so that errors name the caller's number. */
+    forWait(): number {
+      const leftMs = waitMs - Math.floor(getSpentMs() / 1_000) * 1_000
+      return Math.max(leftMs, Math.min(waitMs, RESPONSE_MS))
+    },
+  }
 }
 
 /**

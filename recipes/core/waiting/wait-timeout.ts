@@ -34,11 +34,14 @@ const OUTAGE_MS = 1_000
 /** Creates the error from what the client knows. */
 export function createTimeoutError(client: Keyspace, wait: TimedOutWait): ConclaveError {
   const { message, elapsedMs, obstacle, abortReason } = wait
-  if (isError(obstacle))
-    return new ConclaveError(chooseCode(client, wait), `${message}: ${obstacle.message}`, {
+  if (isError(obstacle)) {
+    // More time would not help after a refused login.
+    const code = hasCode(obstacle, 'unauthenticated') ? 'unauthenticated' : chooseCode(client, wait)
+    return new ConclaveError(code, `${message}: ${(obstacle as Error).message}`, {
       cause: obstacle,
       timeoutReason: hasCode(obstacle, 'taken') ? 'busy' : 'unavailable',
     })
+  }
   const isOwnLimit = obstacle === undefined && abortReason === undefined
   const outage = findOutage(client, isOwnLimit ? Math.min(OUTAGE_MS, elapsedMs / 2) : OUTAGE_MS)
   if (outage !== undefined || isOwnLimit) return createUnavailableError(client, wait, outage)

@@ -11,7 +11,7 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
-import { describeValue, invalidArgument, randomId } from '../../../client/internal.js'
+import { describeValue, invalidArgument, randomId, withTimeLeft } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { checkOverlap } from './check-job.js'
@@ -52,8 +52,9 @@ export async function triggerRun(
   client: Keyspace,
   keys: CronKeys,
   name: string,
-  { overlap, data, ...options }: TriggerOptions,
+  { overlap, data, ...rest }: TriggerOptions,
 ): Promise<string> {
+  const options = withTimeLeft(client.clock, rest)
   checkOverlap(overlap)
   const { job, lanes, revision } = await readLanes(client, keys, name, options)
   const nowMs = client.clock.wall()
@@ -85,8 +86,9 @@ export async function backfillRuns(
   keys: CronKeys,
   name: string,
   times: { readonly fromMs: number; readonly toMs: number },
-  { overlap = 'buffer-all', data, ...options }: TriggerOptions,
+  { overlap = 'buffer-all', data, ...rest }: TriggerOptions,
 ): Promise<number> {
+  const options = withTimeLeft(client.clock, rest)
   checkOverlap(overlap)
   const { fromMs, toMs } = times
   if (!(Number.isFinite(fromMs) && Number.isFinite(toMs) && fromMs < toMs))

@@ -1,7 +1,12 @@
 /** Keeps the requests of a call within the time limit of the call and the limits of etcd. */
 
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
-import { getRunningClock, pickRequestOptions, sleep } from '../../../client/internal.js'
+import {
+  getRunningClock,
+  pickRequestOptions,
+  sleep,
+  withTimeLeft,
+} from '../../../client/internal.js'
 import { isOutcomeUnknown } from '../../core/errors.js'
 
 const ATTEMPTS_MAX = 10
@@ -29,7 +34,7 @@ export async function retryUnknownOutcome<T>(
   const clock = getRunningClock(client.clock)
   const { timeoutMs = Number.POSITIVE_INFINITY } = client
   const endMs = clock.now() + (options.timeoutMs ?? timeoutMs)
-  let request = pickRequestOptions(options)
+  let request = withTimeLeft(client.clock, pickRequestOptions(options))
   let unknown: unknown
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
     try {
@@ -38,10 +43,12 @@ export async function retryUnknownOutcome<T>(
       if (!isOutcomeUnknown(error)) throw unknown ?? error
       unknown = error
     }
+    if (endMs - clock.now() <= RETRY_MS) break
     await sleep(client.clock, RETRY_MS, options.signal)
     const leftMs = Math.floor(endMs - clock.now())
     if (leftMs <= 0 || options.signal?.aborted) break
-    if (Number.isFinite(leftMs)) request = { ...request, timeoutMs: leftMs }
+    if (Number.isFinite(leftMs))
+      request = withTimeLeft(client.clock, { ...request, timeoutMs: leftMs })
   }
   throw unknown
 }

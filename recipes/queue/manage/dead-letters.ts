@@ -6,6 +6,7 @@ import {
   checkObject,
   checkOptionNames,
   type Known,
+  withTimeLeft,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../core/checks/names.js'
 import { checkInternalCall } from '../../core/checks/values.js'
@@ -144,7 +145,8 @@ export class DeadLetters<T = unknown> {
   /** Lists dead letters, sorted by id. */
   async list(options: DeadListOptions = {}): Promise<DeadLetter<T>[]> {
     checkOptionNames(options, LIST_NAMES)
-    const { limit = LIMIT, after, ...request } = options
+    const { limit = LIMIT, after, ...rest } = options
+    const request = withTimeLeft(this.#client.clock, rest)
     checkInteger(limit, 'limit', 1, LIMIT_MAX)
     if (after !== undefined) checkSegment(after, 'after')
     const keys = this.#keys

@@ -73,6 +73,8 @@ export class BoundedProducer {
   #countedSequence = 0
   /** Aborts the watch that waits for room. */
   #watchController: AbortController | undefined
+  /** Aborts the current request, and resolves when the states of its calls show the result. */
+  #abortRequest: (() => Promise<unknown>) | undefined
 
   constructor(target: InsertTarget, lengthMax: number) {
     const { client, keys, markers } = target
@@ -122,7 +124,11 @@ export class BoundedProducer {
           end()
         },
       }
-      const removeListener = onAbort(waiting.signal, () => call.reject(waiting.endError))
+      const removeListener = onAbort(waiting.signal, async () => {
+        // Only the request can tell whether it has left this process.
+        if (call.state === 'sent') await this.#abortRequest?.()
+        call.reject(waiting.endError)
+      })
       this.#calls.add(call)
       if (!waits) {
         this.#failingCalls.add(call)
@@ -189,7 +195,7 @@ export class BoundedProducer {
       this.#target,
       countMarkers(calls.flatMap(({ items }) => items)),
     )
-    const batch = calls.filter(({ state }) => state === 'waiting')
+    const batch = calls.filter(({ state, waiting }) => state === 'waiting' && !waiting.hasEnded)
     if (batch.length === 0) return true
     const [items, room] = [batch.flatMap((call) => call.items), this.#room]
     const insert = new InsertBatch(this.#target, items, floor)
@@ -199,7 +205,9 @@ export class BoundedProducer {
       failure: room.createCountOps(floor.lease),
     }
     const sequence = this.#lastSequence
-    const { result, enqueued } = await this.#commitUntilSettled(batch, insert, extras)
+    const settled = await this.#commitUntilSettled(batch, insert, extras)
+    if (settled === undefined) return true
+    const { result, enqueued } = settled
     this.#update(result, items.length, sequence)
     for (const call of batch)
       if (enqueued) call.resolve(enqueued.splice(0, call.items.length))
@@ -207,20 +215,30 @@ export class BoundedProducer {
     return enqueued !== undefined
   }
 
-  /** Retries a request whose outcome is unknown, as long as one of its calls waits. */
+  /** Retries a request whose outcome is unknown, as long as one of its calls waits. Undefined if it was given up. */
   async #commitUntilSettled(batch: readonly Call[], insert: InsertBatch, extras: InsertExtras) {
     const client = this.#client
     for (const call of batch) call.state = 'sent'
     for (;;) {
+      const controller = new AbortController()
+      const request = insert.commit({ ...extras, signal: controller.signal })
+      this.#abortRequest = () => {
+        controller.abort()
+        return request.catch(() => {})
+      }
       try {
-        return await insert.commit(extras)
+        return await request
       } catch (error) {
         const inDoubt = insert.isInDoubt
         const sent = batch.filter(({ state }) => state === 'sent')
         if (!inDoubt) for (const call of sent) call.state = 'waiting'
-        if (!inDoubt || !isTransient(error) || client.closed || sent.length === 0) throw error
+        const isAborted = controller.signal.aborted && hasCode(error, 'cancelled')
+        if (isAborted && !inDoubt) return undefined
+        const isRetryable = inDoubt && (isAborted || isTransient(error))
+        if (!isRetryable || client.closed || sent.length === 0) throw error
       }
       await sleep(client.clock, applyJitter(RETRY_MS, 'full', client.random))
+      if (batch.every(({ state }) => state === 'ended')) return undefined
     }
   }
 

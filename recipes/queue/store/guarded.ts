@@ -3,10 +3,11 @@
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../../client/index.js'
 import { messageOf } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
-import { retryUntilAborted, retryUntilSettled } from '../../core/retry/retry-until-settled.js'
+import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
 import { noteResponse } from '../../core/waiting/run-requests.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
+import { retryWhileWaiting } from '../../core/waiting/wait-for-change.js'
 
 /**
  * Result of the transaction:
@@ -48,9 +49,8 @@ export async function commitGuarded(
 
 /** Retries a request that is safe to repeat. @throws the error that ended the wait, if it ends. */
 export async function retryRequest<T>(waiting: WaitContext, send: () => Promise<T>): Promise<T> {
-  const { client, signal } = waiting
-  const response = await retryUntilAborted(client, signal, send, () => waiting.throwIfEnded())
-  noteResponse(client)
+  const response = await retryWhileWaiting(waiting, send)
+  noteResponse(waiting.client)
   return response
 }
 
