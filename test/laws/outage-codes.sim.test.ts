@@ -9,9 +9,8 @@ import { ROWS } from './calls/index.js'
 import { ADDRESS } from './calls/registry.js'
 import type { Prepared, Row } from './row.js'
 
-/** A raw stream, a call that needs no login, and calls that wait for retries in the background. */
-const LEFT_OUT =
-  /^(Client\.stream|AuthClient\.status|Registration\..+|PersistentNode\.(update|ready|resume)|GroupMembership\.update)$/
+/** A raw stream, and a call that needs no login. */
+const LEFT_OUT = /^(Client\.stream|AuthClient\.status)$/
 const LIMITED = ROWS.filter(
   ({ name, limit, isAlone }) => limit.includes('Ms') && !isAlone && !LEFT_OUT.test(name),
 )
@@ -20,8 +19,6 @@ const LIMITED = ROWS.filter(
 const OTHER_CODES: Record<string, RegExp> = {
   // The call needs a session that the refusal has ended.
   lost: /^(DoubleBarrier\.leave|(Election|Mutex|ReadSide|WriteSide|Semaphore)\.resume)$/,
-  // These cannot tell that their request was never sent.
-  'outcome-unknown': /^Transaction\.(put|delete)$|^Queue\.enqueue.*(lengthMax|waits for room)/,
   // Its limit can pass before the refusal of its stream is known.
   'deadline-exceeded': /^LeaseClient\.keepAliveOnce$/,
 }
@@ -73,11 +70,7 @@ function findCode(row: Row, { call }: Prepared, timeoutMs: number | undefined): 
   const limitMs = timeoutMs ?? (row.limit === 'timeoutMs' ? undefined : 5_000)
   const code = call({ limitMs }).then(
     () => 'no error',
-    (error: ConclaveError) =>
-      // Its request outlasts the call, so in an outage it may truly have an unknown outcome.
-      row.method === 'Barrier.hold' && error.outcomeUnknown
-        ? (error.cause as ConclaveError).code
-        : error.code,
+    (error: ConclaveError) => error.code,
   )
   return Promise.race([code, bed.sleep(60_000).then(() => 'no end')])
 }

@@ -33,10 +33,10 @@ export async function addRoot({ client: { auth } }: Pick<Side, 'client'>): Promi
 }
 
 /** Enables authentication, and returns a second client in the process under test. */
-async function logInAsRoot({ other, client: { endpoints }, worker: { clock } }: Scene) {
+async function logInAsRoot({ other, client: { endpoints, timeoutMs }, worker: { clock } }: Scene) {
   await addRoot(other)
   await other.client.auth.enable()
-  return connect({ endpoints, clock, transport: clock.transport, auth: ROOT })
+  return connect({ endpoints, clock, timeoutMs, transport: clock.transport, auth: ROOT })
 }
 
 /** Returns the id of a follower, once the leader counts all members as healthy. */

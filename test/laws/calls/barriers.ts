@@ -37,7 +37,11 @@ const countOne = (count?: number) => (s: Scene) =>
     .then(() => latch(s, count))
 
 export const BARRIER_ROWS = [
-  ...rows('Barrier', 'writes timeoutMs', barrier, { hold: (one, c) => one.hold(c.options) }),
+  ...rows('Barrier', 'writes timeoutMs', barrier, {
+    hold: (one, c) => one.hold(c.options),
+    'hold (with a lease)': (_, c) =>
+      new Barrier(c.keyspace, c.id, { releaseOn: 'expiry' }).hold(c.options),
+  }),
   ...rows('Barrier', 'reads waitMs', barrier, { wait: (one, c) => one.wait(c.options) }),
   ...rows('Barrier', 'reads timeoutMs', barrier, { isHeld: (one, c) => one.isHeld(c.options) }),
   ...rows('Barrier', 'writes timeoutMs', holdElsewhere, {

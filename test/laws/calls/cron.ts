@@ -174,7 +174,7 @@ export const CRON_ROWS = [
     stopAll: (node) => node.stopAll(),
     close: (node) => node.close(),
   }),
-  ...rows('RunCoordinator', 'writes client', (s) => new RunCoordinator(s.keyspace), {
+  ...rows('RunCoordinator', 'writes 5s', (s) => new RunCoordinator(s.keyspace), {
     shouldRun: (coordinator, c) => coordinator.shouldRun(c.id, 600_000),
   }),
 ]

@@ -41,7 +41,7 @@ export const SESSION_ROWS = [
     orphan: (sessions, c) => sessions[c.i]!.orphan(),
   }),
   ...rows('Session', 'writes 3s', createSessions, { close: (all, c) => all[c.i]!.close() }),
-  ...rows('SessionSource', 'writes client signal', (s) => new SessionSource(s.keyspace), {
+  ...rows('SessionSource', 'writes signal', (s) => new SessionSource(s.keyspace), {
     get: (source, c) => source.get(c.options),
   }),
   ...rows('SessionSource', 'writes', useSource, { close: (source) => source.close() }),

@@ -48,6 +48,7 @@ export class ClusterSimulation {
   readonly clock = new VirtualClock()
   readonly network = new MemberNetwork(this.clock)
   readonly machines: MemberMachine[]
+  readonly #traffic = new MemberTraffic(this.clock)
   readonly #random: SeededRandom
   readonly #seed: number
   readonly #options: MemberOptions
@@ -106,7 +107,7 @@ export class ClusterSimulation {
   /** Like {@link boot}, but does not wait for the replay of the log. */
   async open(machine: MemberMachine): Promise<void> {
     const clock = new MemberClock(this.clock)
-    const network = this.network.createView(machine.name)
+    const network = this.network.createView(machine.name, this.#traffic)
     machine.failure = undefined
     const host: Host = {
       clock,
@@ -155,6 +156,23 @@ export class ClusterSimulation {
     machine.member = undefined
     await machine.close()
     this.network.breakConnections(machine.name)
+  }
+
+  /** Stops all members, like SIGSTOP. Returns a function that lets them continue. */
+  freeze(): () => void {
+    const parts = [...this.machines.map(({ clock }) => clock), this.#traffic]
+    for (const part of parts) part?.pause()
+    return () => {
+      for (const part of parts) part?.resume()
+    }
+  }
+
+  /** Delays each message to a member by this many milliseconds. Returns a function that ends that. */
+  slowDown(delayMs: number): () => void {
+    this.#traffic.delayMs = delayMs
+    return () => {
+      this.#traffic.delayMs = 0
+    }
   }
 
   /** Advances the time. */
@@ -242,5 +260,25 @@ export class ClusterSimulation {
       await this.clock.run(i < 20 ? 0 : 10)
     }
     return done
+  }
+}
+
+/** Holds back the messages to the members while they are frozen or slow. */
+class MemberTraffic extends MemberClock {
+  delayMs = 0
+  readonly #shared: VirtualClock
+
+  constructor(shared: VirtualClock) {
+    super(shared)
+    this.#shared = shared
+  }
+
+  override get isPaused(): boolean {
+    return super.isPaused || this.delayMs > 0
+  }
+
+  override run(work: () => void): void {
+    if (this.delayMs > 0) this.#shared.after(this.delayMs, work)
+    else super.run(work)
   }
 }
