@@ -112,10 +112,9 @@ function txn(
   request: TxnRequest,
   context: CallContext,
 ): Promise<Init<TxnResponse>> {
-  const onApplied = validateRequest.txn(member, request)
+  validateRequest.txn(member, request)
   if (isReadOnly(request)) return readOnlyTxn(member, request, context)
-  const response = proposeCommand<TxnResponse>(member, { txn: request }, context)
-  return (onApplied ? response.finally(onApplied) : response).then(toTxnResponse)
+  return proposeCommand<TxnResponse>(member, { txn: request }, context).then(toTxnResponse)
 }
 
 function toTxnResponse(response: Init<TxnResponse>): Init<TxnResponse> {

@@ -13,7 +13,7 @@ import { identifyUser } from './authorize-read.js'
  * Proposes a command, and resolves with its response, including a complete header, once the command
  * has been applied. All members check the caller's permissions when they apply it.
  *
- * @throws invalidAuthToken, userEmpty (no token), and the errors of the command
+ * @throws invalidAuthToken, userEmpty (no token), and the errors of the admission and the command
  * @typeParam Response type of the response to the command, such as PutResponse.
  */
 export function proposeCommand<Response extends { header: ResponseHeader | undefined }>(
@@ -24,12 +24,12 @@ export function proposeCommand<Response extends { header: ResponseHeader | undef
   // Without `await`: each garbage collection would copy the frames of all calls in progress.
   const applied = member.authentication.isEnabled
     ? identifyUser(member, credentials).then((caller) => proposeAsUser(member, command, caller))
-    : member.propose(command, ANONYMOUS)
+    : proposeAsUser(member, command, ANONYMOUS)
   return applied.then((response) => withHeader(member, response) as Init<Response>)
 }
 
 function proposeAsUser(member: Member, command: Init<Command> & ClientCall, caller: Caller) {
-  const onApplied = member.isolation.admit(caller.username, command)
+  const onApplied = member.admission.admit(caller.username, command)
   const applied = member.propose(command, caller)
   if (onApplied) applied.then(onApplied, onApplied)
   return applied

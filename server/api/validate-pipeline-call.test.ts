@@ -10,8 +10,7 @@ import { decodeCall } from '../state/pipeline/apply-pipeline.js'
 import { validatePipelineCall } from './validate-pipeline-call.js'
 
 const member = {
-  space: { assertRoomFor: () => {} },
-  isolation: { admit: () => undefined },
+  admission: { admit: () => undefined },
   historyUse: { recordRead: () => {} },
   machine: { checkedTxns: new CheckedTxns() },
   minTtlSeconds: 1,

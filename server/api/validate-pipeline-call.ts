@@ -12,7 +12,7 @@ import { PipelineCall } from '../../client/wire/generated/pipeline.js'
 import type { RequestOp, TxnRequest } from '../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../client/wire/status.js'
 import { isReadOnly } from '../../client/wire/txn-shape.js'
-import { callBoth } from '../member/isolation/write-meter.js'
+import type { Member } from '../member/member.js'
 import { createQueuedCall, type QueuedCall } from '../member/pipeline/pipeline-call-queue.js'
 import type { CheckedTxns } from '../state/kv/checked-txns.js'
 import { isSerializable } from '../state/kv/txn.js'
@@ -43,6 +43,7 @@ const errors = {
 
 /** The parts of a member that validation needs. */
 type PipelineValidationContext = ValidationContext & {
+  readonly admission: Member['admission']
   readonly config: { readonly maxRequestBytes: number }
   readonly machine: { readonly checkedTxns: CheckedTxns }
 }
@@ -102,12 +103,11 @@ function toQueuedWrite(
 ): QueuedCall {
   const { sequence } = call
   const { length } = bytes
-  let onApplied: (() => void) | undefined
   try {
     if (length > member.config.maxRequestBytes) throw etcdErrors.requestTooLarge.error()
-    onApplied = call.txn && validateRequest.txn(member, call.txn)
+    if (call.txn !== undefined) validateRequest.txn(member, call.txn)
     const data = call.txn ? bytes : checkWrite(member, call, bytes)
-    onApplied = callBoth(onApplied, member.isolation.admit(username, call))
+    const onApplied = member.admission.admit(username, call)
     if (call.txn !== undefined) member.machine.checkedTxns.add(bytes, call)
     return createQueuedCall({
       sequence,
@@ -118,7 +118,6 @@ function toQueuedWrite(
     })
   } catch (error) {
     if (!(error instanceof RpcError)) throw error
-    onApplied?.()
     const refusal = { status: error.code, text: error.details }
     const data = encodeBytes(PipelineCall, { sequence, refusal })
     return createQueuedCall({ sequence, bytes: length, data })

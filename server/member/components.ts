@@ -44,8 +44,10 @@ import { Pipelines } from './pipeline/pipelines.js'
 import { Proposals } from './proposals.js'
 import { RaftDriver, type RaftEvents } from './raft-driver.js'
 import { SnapshotTransfers } from './snapshot-transfers.js'
+import { Admission } from './space/admission.js'
 import { AutoCompaction } from './space/auto-compaction.js'
 import { BacklogLimit } from './space/backlog-limit.js'
+import { CompactionWait } from './space/compaction-wait.js'
 import { HistoryUse } from './space/history-use.js'
 import { LogCompactor } from './space/log-compactor.js'
 import { SpaceAlarm } from './space/space-alarm.js'
@@ -93,10 +95,12 @@ export class MemberComponents {
   readonly reads: LinearizableReads
   /** Announces this member's name and client URLs to the cluster. */
   readonly publisher: AttributePublisher
-  /** Refuses writes when the quota is reached. */
+  /** The NOSPACE alarm. */
   readonly space: SpaceAlarm
-  /** Refuses producers before the quota is reached. */
-  readonly backlogs: BacklogLimit
+  /** Checks that the store has room for a write. */
+  readonly admission: Admission
+  /** Holds back writes while history fills a quota. */
+  readonly compactionWait: CompactionWait
   /** Refuses the writes by which one user could stop the others. */
   readonly isolation: UserIsolation
   /** Refuses the client that holds the most when the heap is nearly full. */
@@ -212,6 +216,7 @@ export class MemberComponents {
       requestBytesMax: config.maxRequestBytes,
       parkedBytesMax: tuning.parkedBytesMax,
       propose: (data, ignoresLimit) => this.raft.propose(data, ignoresLimit),
+      mustWait: () => this.compactionWait.isOn,
       term: () => this.raft.status.term,
       timeoutError,
     })
@@ -265,7 +270,7 @@ export class MemberComponents {
       isLeader: () => this.isLeader && this.machine.lessor.leading,
       propose: submit,
     })
-    this.backlogs = new BacklogLimit({
+    const backlogs = new BacklogLimit({
       clock,
       machine: () => this.machine,
       state: booted.state,
@@ -277,9 +282,21 @@ export class MemberComponents {
       log,
       machine: () => this.machine,
       usedBytes: () => booted.state.sizes.usedBytes,
-      space: this.space,
       spaceManager: this.spaceManager,
     })
+    this.compactionWait = new CompactionWait({
+      clock,
+      machine: () => this.machine,
+      isReadable: () => !this.raft.isInstalling,
+      usedBytes: () => booted.state.sizes.usedBytes,
+      spaceManager: this.spaceManager,
+      onEnd: () => {
+        this.proposals.resume()
+        this.pipelines.resume()
+      },
+    })
+    const { isolation, space: alarm, compactionWait } = this
+    this.admission = new Admission({ backlogs, isolation, alarm, compactionWait })
     this.clientMemory = new ClientMemory({ clock, log, heap: host.heap })
     this.leaseCalls = new LeaseCalls({
       clock,
@@ -302,6 +319,7 @@ export class MemberComponents {
       readBarrier,
       propose: (data) => this.raft.propose(data),
       applyLag: () => this.raft.applyLag,
+      mustWait: () => compactionWait.isOn,
       isLeader,
       leaderlessSinceMs: () => this.leaderTracker.leaderlessSinceMs,
       timeoutError,

@@ -112,6 +112,7 @@ export class Lifecycle {
     components.logCompactor.stop()
     components.autoCompaction.stop()
     components.spaceManager.stop()
+    components.compactionWait.stop()
     components.publisher.stop()
     components.leaderFailover.stop()
     components.leaderTracker.stop()

@@ -22,6 +22,7 @@ import { backgroundBudget, TableScan } from '../storage/table-scan.js'
 import { TABLES } from '../storage/tables.js'
 import { openAndIndex } from './open-database.js'
 import { SnapshotInstaller, type SnapshotPreparation } from './snapshot-installer.js'
+import { hasRetention } from './space/auto-compaction.js'
 
 /** Heap bytes of a write that the database has not committed yet. */
 const WRITE_HEAP_BYTES = 256
@@ -247,6 +248,7 @@ async function openBackendAndMachine(
         backend,
         clock,
         quotaBytes,
+        compactsForRoom: !hasRetention(config),
         heap: host.heap,
         compactionMeter: host.meters?.compaction,
         recordHeapBytes: host.databases.recordHeapBytes,

@@ -40,7 +40,7 @@ import { createPeerTarget } from './peer-requests.js'
 import type { Pipelines } from './pipeline/pipelines.js'
 import type { ApplyResponse } from './proposals.js'
 import { MemberRaftEvents } from './raft-events.js'
-import type { BacklogLimit } from './space/backlog-limit.js'
+import type { Admission } from './space/admission.js'
 import type { HistoryUse } from './space/history-use.js'
 import type { SpaceAlarm } from './space/space-alarm.js'
 import { RevisionMapFile, type RevisionMapStore } from './times/revision-map-file.js'
@@ -71,10 +71,10 @@ export class Member {
   readonly watchHub: ServerWatchHub
   /** Lease keep-alives and time-to-live requests, which the leader handles. */
   readonly leaseCalls: LeaseCalls
-  /** Refuses writes when the quota is reached. */
+  /** The NOSPACE alarm. */
   readonly space: SpaceAlarm
-  /** Refuses producers before the quota is reached. */
-  readonly backlogs: BacklogLimit
+  /** Checks that the store has room for a write. */
+  readonly admission: Admission
   /** Refuses the writes by which one user could stop the others. */
   readonly isolation: UserIsolation
   /** Refuses the client that holds the most when the heap is nearly full. */
@@ -146,7 +146,7 @@ export class Member {
     this.watchHub = components.watchHub
     this.leaseCalls = components.leaseCalls
     this.space = components.space
-    this.backlogs = components.backlogs
+    this.admission = components.admission
     this.isolation = components.isolation
     this.clientMemory = components.clientMemory
     this.historyUse = components.historyUse

@@ -118,10 +118,10 @@ describe('without a leader', () => {
     const harness = setup()
     harness.refusal = 'noLeader'
     const call = harness.submit(put('a'))
-    harness.proposals.onLeaderKnown()
+    harness.proposals.resume()
     harness.refusal = undefined
-    harness.proposals.onLeaderKnown()
-    harness.proposals.onLeaderKnown()
+    harness.proposals.resume()
+    harness.proposals.resume()
     expect(harness.proposed.length).toBe(1)
     harness.proposals.settle(applied(harness, 0))
     expect(await outcomes([call])).toEqual(['resolved'])
@@ -134,7 +134,7 @@ describe('without a leader', () => {
     await harness.clock.run(TIMEOUT_MS)
     expect(await outcomes([call])).toEqual([etcdErrors.timeout.text])
     harness.refusal = undefined
-    harness.proposals.onLeaderKnown()
+    harness.proposals.resume()
     expect(harness.proposed).toEqual([])
   })
 
@@ -157,7 +157,7 @@ describe('without a leader', () => {
     harness.refusal = 'noLeader'
     const call = harness.submit(put('a'))
     harness.refusal = 'overloaded'
-    harness.proposals.onLeaderKnown()
+    harness.proposals.resume()
     expect(await outcomes([call])).toEqual([etcdErrors.requestTooManyRequests.text])
     expect(harness.proposals.waitingCount).toBe(0)
   })
@@ -170,7 +170,7 @@ describe('after a leader change', () => {
     harness.proposals.onApplied(1)
     harness.proposals.settle(applied(harness, 0))
     harness.term = 2
-    harness.proposals.onLeaderKnown()
+    harness.proposals.resume()
     expect(harness.proposed.length).toBe(2)
     harness.proposals.onApplied(2)
     harness.proposals.onApplied(2)
@@ -195,7 +195,7 @@ describe('after a leader change', () => {
     harness.proposals.onApplied(2)
     harness.refusal = undefined
     harness.term = 3
-    harness.proposals.onLeaderKnown()
+    harness.proposals.resume()
     harness.proposals.onApplied(3)
     expect(harness.proposed.length).toBe(2)
   })
@@ -254,7 +254,7 @@ describe('immediate errors', () => {
     harness.refusal = 'noLeader'
     harness.proposals.submitAndForget({ leaseRevoke: { ID: 1n, leaderTerm: 2 } })
     harness.refusal = undefined
-    harness.proposals.onLeaderKnown()
+    harness.proposals.resume()
     expect(harness.proposed).toEqual([])
   })
 })

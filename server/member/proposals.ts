@@ -24,6 +24,7 @@ import { Command } from '../../client/wire/generated/command.js'
 import { type RpcError, Status } from '../../client/wire/status.js'
 import { PROPOSALS_WAITING_MAX, REQUEST_BYTES_LIMIT } from '../config/limits.js'
 import { ProposalDropped } from '../raft/raft.js'
+import { needsSpace } from '../state/apply.js'
 import { ANONYMOUS, type Caller } from '../state/auth/authorize.js'
 import type { AppliedEntry, ApplyResult } from '../state/machine.js'
 import type { ChangeOrigin } from '../state/members/member-change.js'
@@ -43,6 +44,8 @@ export interface ProposalsOptions {
   readonly parkedBytesMax: number
   /** Proposes an entry to Raft. @throws {ProposalDropped} */
   readonly propose: (data: Uint8Array, ignoresLimit?: boolean) => void
+  /** Whether commands that add data must wait, until {@link Proposals.resume}. Default: never. */
+  readonly mustWait?: () => boolean
   /** The current term of Raft. */
   readonly term: () => number
   /** Creates the error for a request that was started at this time and has timed out. */
@@ -72,7 +75,7 @@ export class Proposals {
    * because small integers are faster keys.
    */
   readonly #waiters = new Map<number, Waiter>()
-  /** Keys of the proposals that wait for a leader. */
+  /** Keys of the proposals that wait for a leader, or for room. */
   readonly #parked = new Set<number>()
   /** Total size in bytes of the encoded proposals in `#waiters`. */
   #keptBytes = 0
@@ -127,7 +130,10 @@ export class Proposals {
       const data = encodeBytes<Command>({ encode }, command)
       if (data.length > requestBytesMax) return etcdErrors.requestTooLarge.error()
       if (this.#keptBytes + data.length <= this.#options.parkedBytesMax) this.#keep(waiter, data)
-      return this.#propose(key, waiter, data)
+      const mustWait = this.#options.mustWait?.() && needsSpace(command as Command)
+      if (!mustWait) return this.#propose(key, waiter, data)
+      if (waiter.data === undefined) return etcdErrors.requestTooManyRequests.error()
+      return void this.#parked.add(key)
     })
   }
 
@@ -183,8 +189,8 @@ export class Proposals {
     this.#remove(key, waiter)
   }
 
-  /** Submits the proposals that were waiting for a leader. */
-  onLeaderKnown(): void {
+  /** Submits the proposals that were waiting for a leader, or for room. */
+  resume(): void {
     const parked = [...this.#parked]
     this.#parked.clear()
     for (const key of parked) this.#repeat(key, this.#waiters.get(key)!)

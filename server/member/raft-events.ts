@@ -108,7 +108,7 @@ export class MemberRaftEvents implements RaftEvents {
 
   /** Proposes the requests that Raft has refused, because it accepts proposals again. */
   onTransferAborted(): void {
-    this.#components.proposals.onLeaderKnown()
+    this.#components.proposals.resume()
     this.#components.pipelines.resume()
     this.#components.reconfiguration.retryChanges()
   }

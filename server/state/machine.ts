@@ -34,6 +34,7 @@ import type { Heap } from '../host/process/heap.js'
 import type { IndexBuilder } from '../mvcc/index-builder.js'
 import { runAtOnce, type Steps } from '../mvcc/steps.js'
 import { Store } from '../mvcc/store.js'
+import { readMark } from '../mvcc/store-meta.js'
 import type { Backend } from '../storage/backend.js'
 import { ApplicationState, type ApplicationStateOptions } from './application-state.js'
 import type { AppliedEntry, ApplyResult } from './applied.js'
@@ -53,7 +54,7 @@ import { applyPipeline } from './pipeline/apply-pipeline.js'
 import { Sessions } from './pipeline/sessions.js'
 import { Alarms } from './space/alarms.js'
 import { HeapQuota } from './space/heap-quota.js'
-import { type CostlyRequest, cost, Quota } from './space/quota.js'
+import { type CostlyRequest, cost, estimateHistoryBytes, Quota } from './space/quota.js'
 import type { WriteObserver } from './write-observer.js'
 
 export type { AppliedEntry, ApplyResponse, ApplyResult } from './applied.js'
@@ -73,6 +74,8 @@ export interface StateMachineOptions extends ApplicationStateOptions {
    * disables the quota.
    */
   readonly quotaBytes?: number
+  /** Whether the leader compacts to make room, so that history raises no alarm. Default false. */
+  readonly compactsForRoom?: boolean
   /** The heap that limits keys and leases. Default: no limit. */
   readonly heap?: Heap | undefined
   /** Heap bytes that the backend needs for each record. Default 0. */
@@ -125,6 +128,7 @@ export class StateMachine {
   readonly #applied: AppliedState
   readonly #backend: Backend
   readonly #log: Log
+  readonly #compactsForRoom: boolean
 
   private constructor(
     options: StateMachineOptions,
@@ -137,6 +141,7 @@ export class StateMachine {
     this.heapQuota = heapQuota
     this.application = application
     this.#backend = backend
+    this.#compactsForRoom = options.compactsForRoom ?? false
     this.#log = options.log ?? silentLog
     this.#applied = new AppliedState(backend)
     const lessorOptions = {
@@ -151,7 +156,8 @@ export class StateMachine {
     this.alarms = new Alarms(backend)
     this.auth = new AuthStore(backend)
     const size = () => backend.sizes().usedBytes
-    this.quota = new Quota(options.quotaBytes ?? 0, QUOTA_BYTES_DEFAULT, size)
+    const freeable = () => this.freeableBytes
+    this.quota = new Quota(options.quotaBytes ?? 0, QUOTA_BYTES_DEFAULT, size, freeable)
   }
 
   /**
@@ -175,9 +181,27 @@ export class StateMachine {
     }
   }
 
+  /** Estimated bytes of the database that the leader frees when they are needed. */
+  get freeableBytes(): number {
+    if (!this.#compactsForRoom) return 0
+    const { usedBytes } = this.#backend.sizes()
+    const history = estimateHistoryBytes(this.store, usedBytes)
+    // The store forgets old versions before the commit that frees their pages.
+    const committed = readMark(this.#backend.durable, 'mvcc/compact/finished') ?? -1
+    const isFreeing = committed < this.store.compactRevision
+    return isFreeing ? Math.max(history, usedBytes - this.store.liveBytes) : history
+  }
+
+  /** Bytes of the heap that the leader frees when they are needed. */
+  get freeableHeapBytes(): number {
+    return this.#compactsForRoom ? this.heapQuota.historyBytes : 0
+  }
+
   /** Whether this member has no room in memory for more keys or leases. */
   get isMemoryFull(): boolean {
-    return this.heapQuota.isFull || this.lessor.isFull
+    const { heapQuota, lessor } = this
+    if (lessor.isFull) return true
+    return heapQuota.isFull && heapQuota.usedBytes - this.freeableHeapBytes >= heapQuota.bytesMax
   }
 
   /** Whether both quotas have room for a request. Requests that add nothing always fit. */

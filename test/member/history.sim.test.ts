@@ -103,27 +103,28 @@ describe('automatic compaction', () => {
     await expect(putAll()).rejects.toThrow(etcdErrors.noSpace.text)
   }
 
-  test('history older than five minutes is compacted when the quota is exceeded', async () => {
+  test('five minutes of history are kept, until the quota is nearly used up', async () => {
     const leader = await start(3)
     await sim.run(6 * MINUTE_MS)
-    const first = await sim.put(leader, 'k', 'first')
-    for (let i = 0; i < 55; i++) await sim.put(leader, 'k', 'x'.repeat(5_000))
-    expect(sizes()[0]!.usedBytes).toBeGreaterThan(0.9 * QUOTA_BYTES)
+    const { revision } = (await sim.put(leader, 'k', 'first')).header!
+    for (let i = 0; i < 50; i++) await sim.put(leader, 'k', 'x'.repeat(5_000))
+    expect(sizes()[0]!.usedBytes).toBeGreaterThan(0.8 * QUOTA_BYTES)
     await sim.run(4 * MINUTE_MS)
-    expect(await sim.get(leader, 'k', { revision: first.header!.revision })).toBe('first')
-    await fill(leader, () => 'k')
-    await sim.run(8_000)
-    await sim.put(leader, 'k', 'v')
+    expect(await sim.get(leader, 'k', { revision })).toBe('first')
+    await sim.put(leader, 'k', 'x'.repeat(60_000))
+    await expect(sim.get(leader, 'k', { revision })).rejects.toThrow(etcdErrors.compacted.text)
     expect(alarms()).toEqual([])
   })
 
-  test('a value that is rejected because of the space that old versions use is accepted seconds later', async () => {
-    const leader = await start(1)
-    for (let i = 0; i < 48; i++) await sim.put(leader, 'k', 'x'.repeat(5_000))
-    const large = 'x'.repeat(60_000)
-    await expect(sim.put(leader, 'k', large)).rejects.toThrow(etcdErrors.noSpace.text)
-    await sim.run(8_000)
-    await sim.put(leader, 'k', large)
+  test('a member without a retention lets a leader that has one raise the alarm', async () => {
+    const leader = await start(3, { autoCompactionRetention: '1h' })
+    const follower = sim.machines.find((machine) => machine !== leader)!
+    await sim.kill(follower)
+    const options = { ...follower.options, autoCompactionRetention: 0 }
+    await sim.boot(Object.assign(follower, { options }))
+    const put = () => sim.put(follower, 'k', 'x'.repeat(5_000)).catch(() => {})
+    for (let i = 0; i < 70; i++) await put()
+    expect(alarms()).not.toEqual([])
   })
 
   test('the alarm stays raised until the keys are deleted; seconds later, writes are accepted', async () => {
@@ -138,7 +139,7 @@ describe('automatic compaction', () => {
     expect(alarms()).toEqual([])
   })
 
-  test('an idle watch can resume after a compaction that an alarm caused', async () => {
+  test('an idle watch can resume after a compaction for which writes have waited', async () => {
     const leader = await start(1)
     const transport = new LossyTransport(sim.network.createView('watching'))
     const client = connect({ endpoints: [leader.clientUrl], transport, clock: sim.clock })
@@ -148,8 +149,7 @@ describe('automatic compaction', () => {
     watcher.on('error', (error) => errors.push(error))
     watcher.on('put', ({ kv }) => revisions.push(kv.modRevision))
     await sim.run(1_000)
-    await fill(leader, () => 'k')
-    await sim.run(8_000)
+    for (let i = 0; i < 70; i++) await sim.put(leader, 'k', 'x'.repeat(5_000))
     expect(leader.member!.machine.store.compactRevision).toBeGreaterThan(20)
     transport.breakStreams()
     await sim.run(1_000)

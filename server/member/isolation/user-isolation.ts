@@ -14,8 +14,6 @@ import { decodeKey } from '../../mvcc/interval.js'
 import { estimateStoredBytes } from '../../mvcc/key-index.js'
 import type { ClientCall } from '../../state/auth/effects.js'
 import type { StateMachine } from '../../state/machine.js'
-import { hasBacklog } from '../space/backlog-terms.js'
-import type { SpaceAlarm } from '../space/space-alarm.js'
 import type { SpaceManager } from '../space/space-manager.js'
 import { Accounts } from './accounts.js'
 import { listPuts } from './growth.js'
@@ -38,7 +36,6 @@ export interface UserIsolationOptions {
   readonly log: Log
   readonly machine: () => StateMachine
   readonly usedBytes: () => number
-  readonly space: SpaceAlarm
   readonly spaceManager: SpaceManager
 }
 
@@ -58,28 +55,29 @@ export class UserIsolation {
     this.#throttle = new WriteThrottle(options.spaceManager)
   }
 
-  /** Whether {@link admit} checks writes. It needs the flag and authentication. */
+  /** Whether users have limits. That needs the flag and authentication. */
   get isOn(): boolean {
     return this.#options.isolateUsers && this.#options.machine().auth.isEnabled
   }
 
+  /** Whether the limits apply to a user. They never do to root. */
+  limits(username: string): boolean {
+    return this.isOn && this.#getAccounts().findUser(username) !== undefined
+  }
+
   /**
-   * Checks a write, and reserves room for it.
+   * Checks a write of a user that {@link limits} applies to, and reserves room for it.
    *
    * @returns a function to call once when the write has been applied or dropped.
    * @throws {RpcError} a refusal; `requestTooManyRequests` if there will be room soon;
-   *   `PERMISSION_DENIED` for another user's lease; for root, `noSpace`.
+   *   `PERMISSION_DENIED` for another user's lease.
    */
   admit(username: string, call: ClientCall): (() => void) | undefined {
     const { put, txn, leaseGrant, leaseRevoke } = call
-    if (!this.isOn || !(put || txn || leaseGrant || leaseRevoke)) return undefined
+    if (!(put || txn || leaseGrant || leaseRevoke)) return undefined
     const machine = this.#options.machine()
     const accounts = this.#getAccounts()
-    const user = accounts.findUser(username)
-    if (user === undefined) {
-      if (!(txn && hasBacklog(txn))) this.#options.space.assertRoomFor(call)
-      return undefined
-    }
+    const user = accounts.findUser(username)!
     if (leaseRevoke && isForeignLease(machine, username, leaseRevoke.ID))
       throw refuseForeignLease(username, leaseRevoke.ID)
     const nowMs = this.#options.clock.now()
@@ -97,8 +95,7 @@ export class UserIsolation {
 
   /** Whether {@link admit} would let a user revoke a lease. */
   mayRevoke(username: string, id: bigint): boolean {
-    if (!this.isOn || !this.#getAccounts().findUser(username)) return true
-    return !isForeignLease(this.#options.machine(), username, id)
+    return !this.limits(username) || !isForeignLease(this.#options.machine(), username, id)
   }
 
   /** Returns what the users have, as far as this user may see it. It needs no flag. */

@@ -43,6 +43,8 @@ export interface PipelinesOptions {
   readonly propose: (data: Uint8Array) => void
   /** Number of committed entries that have not been applied. */
   readonly applyLag: () => number
+  /** Whether writes must wait for room, until {@link Pipelines.resume}. Default: never. */
+  readonly mustWait?: () => boolean
   readonly isLeader: () => boolean
   readonly leaderlessSinceMs: () => number | undefined
   readonly timeoutError: (startedAtMs: number) => RpcError
@@ -208,8 +210,8 @@ export class Pipelines {
 
   /** Proposes an entry. Returns false if Raft refuses it for now. */
   #propose(data: Uint8Array): boolean {
-    const { applyLag, propose } = this.#options
-    if (applyLag() > APPLY_LAG_ENTRIES_MAX) return false
+    const { applyLag, mustWait, propose } = this.#options
+    if (applyLag() > APPLY_LAG_ENTRIES_MAX || mustWait?.()) return false
     try {
       propose(data)
       return true

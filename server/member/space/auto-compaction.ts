@@ -61,9 +61,7 @@ export class AutoCompaction {
 
   /** Whether automatic compaction is configured. */
   get isOn(): boolean {
-    const { autoCompactionRetentionMs: ms, autoCompactionRetentionRevisions: revisions } =
-      this.#options.config
-    return ms > 0 || revisions > 0
+    return hasRetention(this.#options.config)
   }
 
   start(): void {
@@ -135,4 +133,9 @@ export class AutoCompaction {
     this.#compactedRevision = revision
     return true
   }
+}
+
+/** Whether `--auto-compaction-retention` is set. The leader then never compacts to make room. */
+export function hasRetention(config: AutoCompactionOptions['config']): boolean {
+  return config.autoCompactionRetentionMs > 0 || config.autoCompactionRetentionRevisions > 0
 }

@@ -7,12 +7,10 @@
  * make progress.
  *
  *     some member uses 75 %   compact the older half of the history that no client needs
- *     some member uses 90 %   compact all history that no active client needs
+ *     some member uses 90 %   keep only seconds of history, and what active clients need
  *     history fills a heap    as at 75 % or 90 %, but seconds of history are enough
- *     history fills 90 %      of a database with queues or topics: the same
  *     history nears a limit   as at 75 % and 90 % of the quota; at 100 %, seconds are enough
- *     producers wait          as at 90 %, but keep only seconds of history
- *     a NOSPACE alarm         as at 90 %, but keep only seconds of history instead of minutes
+ *     writes wait or fail     as at 90 %
  *     an alarm, but room      disarm it
  */
 
@@ -23,6 +21,7 @@ import type { Command } from '../../../client/wire/generated/command.js'
 import { SpaceReport } from '../../../client/wire/generated/peer.js'
 import { AlarmAction, AlarmType } from '../../../client/wire/generated/rpc.js'
 import type { StateMachine } from '../../state/machine.js'
+import { estimateHistoryBytes } from '../../state/space/quota.js'
 import type { HistoryUse } from './history-use.js'
 import type { SpaceAlarm } from './space-alarm.js'
 
@@ -125,8 +124,6 @@ export class SpaceManager {
   #historyWarning: { readonly revision: number; readonly atMs: number } | undefined
   /** The first and the last time at which producers have asked for a compaction. */
   #producerWait: { sinceMs: number; lastMs: number } | undefined
-  /** Whether this member has served a producer. Consumers then write history that must not block. */
-  #hasProducers = false
   #isCompacting = false
   #isDisarming = false
   #timer: Timer | undefined
@@ -151,7 +148,7 @@ export class SpaceManager {
     return { quotaBytes, heapQuotaBytes }
   }
 
-  /** Asks the leader to make room for a producer. Returns whether the producer should wait. */
+  /** Asks the leader to make room for a write. Returns whether a producer should wait for that. */
   requestCompaction(): boolean {
     const { clock, shouldCompact, machine } = this.#options
     if (!shouldCompact) return false
@@ -163,7 +160,6 @@ export class SpaceManager {
 
   /** Records that a producer has found room, so that waiting for compactions is still useful. */
   onProducerAdmitted(): void {
-    this.#hasProducers = true
     if (this.#producerWait) this.#producerWait.sinceMs = this.#options.clock.now()
   }
 
@@ -241,10 +237,7 @@ export class SpaceManager {
     const share = Math.max(bytes / quota.bytesMax, heapShare, lessor.isFull ? 1 : 0)
     const ofQuota = Math.min(PERMILLE_MAX, Math.round(1000 * share))
     const hasWaitingProducers = this.#producerWait !== undefined
-    const isFullOfHistory =
-      this.#hasProducers &&
-      1000 * bytes >= FULL_PERMILLE * quota.bytesMax &&
-      1000 * store.liveBytes < COMPACT_PERMILLE * quota.bytesMax
+    const isFullOfHistory = 1000 * bytes >= FULL_PERMILLE * quota.bytesMax && store.historyBytes > 0
     const ofHistory = this.#measureHistory(bytes)
     const isUrgent = heapQuota.needsCompaction || isFullOfHistory || ofHistory >= 1000
     const needsCompaction = (isUrgent || hasWaitingProducers) && !store.isCompacting
@@ -267,10 +260,7 @@ export class SpaceManager {
   /** Returns the size of the history in thousandths of its limit; 0 without a limit. */
   #measureHistory(usedBytes: number): number {
     const { machine, maxHistoryBytes } = this.#options
-    const { liveBytes, historyBytes } = machine().store
-    // The difference includes partly filled pages of live data. The store's own estimate leaves
-    // out deletions, of which each old version has at most one.
-    const bytes = Math.max(historyBytes, Math.min(usedBytes - liveBytes, 2 * historyBytes))
+    const bytes = estimateHistoryBytes(machine().store, usedBytes)
     return maxHistoryBytes > 0 ? Math.round((1000 * bytes) / maxHistoryBytes) : 0
   }
 

@@ -59,11 +59,22 @@ function branchCost(ops: readonly RequestOp[]): number {
   return sum
 }
 
+/** Estimates the bytes of a database that a compaction frees. */
+export function estimateHistoryBytes(
+  { liveBytes, historyBytes }: { readonly liveBytes: number; readonly historyBytes: number },
+  usedBytes: number,
+): number {
+  // The difference includes partly filled pages of live data. The store's own estimate leaves
+  // out deletions, of which each old version has at most one.
+  return Math.max(historyBytes, Math.min(usedBytes - liveBytes, 2 * historyBytes))
+}
+
 /** Tracks the size of the data against a limit. */
 export class Quota {
   /** Limit in bytes; infinite without a quota. */
   readonly bytesMax: number
   readonly #sizeBytes: () => number
+  readonly #freeableBytes: () => number
   #sampledBytes: number
   /** Cost of the writes since the size was last read. */
   #addedBytes = 0
@@ -72,17 +83,24 @@ export class Quota {
   /**
    * @param bytesMax 0 means `bytesDefault`; a negative number disables the quota.
    * @param sizeBytes returns the current size of the data.
+   * @param freeableBytes returns the part of that size for which no request is rejected.
    */
-  constructor(bytesMax: number, bytesDefault: number, sizeBytes: () => number) {
+  constructor(
+    bytesMax: number,
+    bytesDefault: number,
+    sizeBytes: () => number,
+    freeableBytes = () => 0,
+  ) {
     this.bytesMax = bytesMax < 0 ? Number.POSITIVE_INFINITY : bytesMax || bytesDefault
     this.#sizeBytes = sizeBytes
+    this.#freeableBytes = freeableBytes
     this.#sampledBytes = sizeBytes()
   }
 
   /** Whether there is room for a request. Requests without cost always fit. */
   available(request: CostlyRequest): boolean {
     const bytes = cost(request)
-    return bytes === 0 || this.#fits(bytes)
+    return bytes === 0 || this.#fitsAfterCompaction(bytes)
   }
 
   /** Whether the data takes less than this share of the limit. */
@@ -104,7 +122,11 @@ export class Quota {
   spendBatch(bytes: number, writes: number): boolean {
     this.#addedBytes += bytes
     this.#addedWrites += writes
-    return bytes === 0 || this.#fits(0)
+    return bytes === 0 || this.#fitsAfterCompaction(0)
+  }
+
+  #fitsAfterCompaction(bytes: number): boolean {
+    return this.#fits(bytes) || this.#sampledBytes - this.#freeableBytes() + bytes < this.bytesMax
   }
 
   /** Whether `bytes` more would still be within the limit. */
