@@ -65,7 +65,12 @@ export {
 export { isError, messageOf, readMessage, readProperty, toError } from './thrown-value.js'
 export { type Listener, TypedEvents } from './typed-events.js'
 export { Iteration, leavable } from './watch/iteration.js'
-export { BACKLOG_REFUSED, BACKLOG_TOO_LARGE } from './wire/backlog.js'
+export {
+  BACKLOG_REFUSED,
+  BACKLOG_TOO_LARGE,
+  type BacklogTxn,
+  encodeBacklogTerms,
+} from './wire/backlog.js'
 export {
   type BacklogTerms,
   CompareTarget,

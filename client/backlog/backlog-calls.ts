@@ -8,6 +8,7 @@ import type { Calls, InternalRequestOptions } from '../calls/calls.js'
 import type { Connection } from '../connection/connection.js'
 import { ConclaveError, createAbortError, createError, type Intent } from '../errors.js'
 import { sleep } from '../host/clock.js'
+import type { BacklogTxn } from '../wire/backlog.js'
 import type { Init } from '../wire/codec.js'
 import { etcdErrors } from '../wire/etcd-errors.js'
 import type { TxnRequest, TxnResponse } from '../wire/generated/rpc.js'
@@ -68,10 +69,13 @@ export class BacklogCalls implements Calls {
     intent: Intent,
     options?: InternalRequestOptions,
   ): Promise<Response> {
-    const txn = request as Init<TxnRequest>
-    if (method.path !== KV.txn.path || !txn?.backlogPrefix?.length)
-      return this.#calls.call(method, request, intent, options)
-    return this.#write(txn, options ?? {}) as Promise<Response>
+    const txn = method.path === KV.txn.path ? (request as BacklogTxn) : undefined
+    if (txn?.backlogPrefix?.length) {
+      if (!txn.skipsWait) return this.#write(txn, options ?? {}) as Promise<Response>
+      if (!this.#room.takeOrPrepare(txn))
+        return Promise.reject(ConclaveError.from(etcdErrors.requestTooManyRequests.error()))
+    } else if (txn) this.#room.spend(txn)
+    return this.#calls.call(method, request, intent, options)
   }
 
   #write(txn: Init<TxnRequest>, options: InternalRequestOptions): Promise<TxnResponse> {

@@ -67,7 +67,7 @@ export class BacklogRoom {
   readonly #random: Random
   /** False if the server applies the limit, or reports no quota to this user. */
   #needsChecks = true
-  #statusAtMs = 0
+  #statusAtMs = Number.NEGATIVE_INFINITY
   #allowedBytes = 0
   /** Recently reported sizes of the database, oldest first, each with `#sentBytes` at its time. */
   readonly #reports: { bytes: number; atMs: number; sentBytes: number }[] = []
@@ -83,7 +83,7 @@ export class BacklogRoom {
 
   /** Counts a write if it may be sent at once. Returns false if it needs a {@link check}. */
   take(txn: Init<TxnRequest>): boolean {
-    const isOld = this.#clock.now() - this.#statusAtMs > STATUS_AGE_MS_MAX
+    const isOld = this.#isStatusOld
     if (!this.#needsChecks) {
       if (isOld) this.#readStatus().catch(() => {})
       return true
@@ -94,6 +94,18 @@ export class BacklogRoom {
     this.#allowedBytes -= bytes
     this.#sentBytes += bytes
     return true
+  }
+
+  /** Like {@link take}, for a write that makes no check. Finds out whether later ones need any. */
+  takeOrPrepare(txn: Init<TxnRequest>): boolean {
+    if (this.take(txn)) return true
+    if (this.#isStatusOld) this.#readStatus().catch(() => {})
+    return false
+  }
+
+  /** Counts a write that needs no check, such as the result of admitted work, towards the next one. */
+  spend(txn: Init<TxnRequest>): void {
+    if (this.#allowedBytes > 0) this.#allowedBytes -= measurePuts(txn)
   }
 
   /**
@@ -118,6 +130,10 @@ export class BacklogRoom {
       this.#decide(backlog, bytes, { ...later, used })
     }
     this.#sentBytes += bytes
+  }
+
+  get #isStatusOld(): boolean {
+    return this.#clock.now() - this.#statusAtMs > STATUS_AGE_MS_MAX
   }
 
   async #measure(backlog: Backlog, writeBytes: number): Promise<Usage | undefined> {
@@ -217,9 +233,14 @@ function ignoreRefusal(error: ConclaveError): undefined {
   return undefined
 }
 
-function measurePuts({ success = [] }: Init<TxnRequest>): number {
+/** Returns the size of the puts in the larger branch. */
+function measurePuts({ success, failure }: Init<TxnRequest>): number {
+  return Math.max(measureBranch(success), measureBranch(failure))
+}
+
+function measureBranch(ops: Init<TxnRequest>['success'] = []): number {
   let bytes = 0
-  for (const { requestPut: put, requestTxn } of success) {
+  for (const { requestPut: put, requestTxn } of ops) {
     if (put) bytes += PUT_BYTES + (put.key?.length ?? 0) + (put.value?.length ?? 0)
     else if (requestTxn) bytes += measurePuts(requestTxn)
   }

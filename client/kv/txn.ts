@@ -7,8 +7,9 @@ import { describeValue } from '../describe-value.js'
 import { ConclaveError, invalidArgument } from '../errors.js'
 import { type Known, rejectUnknownOptions } from '../options/known-names.js'
 import type { RequestOptions } from '../options/request-options.js'
-import { encodeBytes, type Init } from '../wire/codec.js'
-import { BacklogTerms, type TxnRequest, type TxnResponse } from '../wire/generated/rpc.js'
+import { type BacklogTxn, encodeBacklogTerms } from '../wire/backlog.js'
+import type { Init } from '../wire/codec.js'
+import type { BacklogTerms, TxnRequest, TxnResponse } from '../wire/generated/rpc.js'
 import { KV } from '../wire/methods.js'
 import { isDeeperThan, isReadOnly, TXN_DEPTH_MAX } from '../wire/txn-shape.js'
 import { Compare } from './compare.js'
@@ -58,6 +59,7 @@ export class Txn<
   readonly #failure: Op[] = []
   #backlogPrefix: string | undefined
   #backlogTerms: BacklogTerms | undefined
+  #skipsWait = false
   #rebase: string | undefined
 
   static {
@@ -90,8 +92,12 @@ export class Txn<
     return this as unknown as Txn<Then, [...Else, ...ResultsOf<Ops>]>
   }
 
-  /** @internal Has the transaction refused before the store is full; see wire/backlog.ts. */
-  addsToBacklog(prefix: string, terms?: BacklogTerms): this {
+  /**
+   * @internal Has the transaction refused before the store is full; see wire/backlog.ts.
+   * @param skipsWait see {@link BacklogTxn}.
+   */
+  addsToBacklog(prefix: string, terms?: BacklogTerms, skipsWait = false): this {
+    this.#skipsWait = skipsWait
     this.#backlogPrefix = prefix
     this.#backlogTerms = terms
     return this
@@ -114,7 +120,7 @@ export class Txn<
    * @throws {ConclaveError} `outcome-unknown`, `duplicate-key`, `too-many-operations`.
    */
   async commit(options: RequestOptions = {}): Promise<TxnResult<Then, Else>> {
-    const request = createTxnRequest(this.#compares, this.#success, this.#failure)
+    const request: BacklogTxn = createTxnRequest(this.#compares, this.#success, this.#failure)
     if (isDeeperThan(request, TXN_DEPTH_MAX))
       throw new ConclaveError(
         'too-many-operations',
@@ -122,7 +128,8 @@ export class Txn<
       )
     if (this.#backlogPrefix !== undefined) request.backlogPrefix = Buffer.from(this.#backlogPrefix)
     if (this.#backlogTerms !== undefined)
-      request.backlogTerms = encodeBytes(BacklogTerms, this.#backlogTerms)
+      request.backlogTerms = encodeBacklogTerms(this.#backlogTerms)
+    if (this.#skipsWait) request.skipsWait = true
     if (this.#rebase !== undefined) request.rebase = this.#rebase
     const response = await this.#calls.call(
       KV.txn,
@@ -144,7 +151,7 @@ export function takesWire(client: { txn(): Txn }): boolean {
 /** Sends a transaction that writes, without checks or conversions. For paths where they cost too much. */
 export function commitWire(
   client: { txn(): Txn },
-  request: Init<TxnRequest>,
+  request: BacklogTxn,
   options?: RequestOptions,
 ): Promise<TxnResponse> {
   return getCalls(client.txn())!.call(KV.txn, request, 'write', options)

@@ -4,13 +4,13 @@
 
 import type { Calls, InternalRequestOptions } from '../calls/calls.js'
 import { type Intent, invalidArgument } from '../errors.js'
+import type { BacklogTxn } from '../wire/backlog.js'
 import type { Init } from '../wire/codec.js'
 import type {
   LeaseTimeToLiveResponse,
   RangeResponse,
   RequestOp,
   ResponseOp,
-  TxnRequest,
   TxnResponse,
 } from '../wire/generated/rpc.js'
 import type { Method } from '../wire/method.js'
@@ -89,10 +89,10 @@ function createRenaming<Request, Response>(
   return [method, renaming as Renaming<never, never>]
 }
 
-function renameTxn(request: Init<TxnRequest>, prefix: KeyPrefix): Init<TxnRequest> {
+function renameTxn(request: BacklogTxn, prefix: KeyPrefix): BacklogTxn {
   const renameOps = (ops: readonly Init<RequestOp>[] = []) =>
     ops.map((one) => renameOp(one, prefix))
-  const { compare = [], success, failure, backlogPrefix, backlogTerms, rebase } = request
+  const { compare = [], success, failure, backlogPrefix, backlogTerms, skipsWait, rebase } = request
   return {
     compare: compare.map((one) => prefix.prefixRange(one)),
     success: renameOps(success),
@@ -100,6 +100,7 @@ function renameTxn(request: Init<TxnRequest>, prefix: KeyPrefix): Init<TxnReques
     ...(rebase && { rebase }),
     ...(backlogPrefix?.length && { backlogPrefix: prefix.addPrefix(backlogPrefix) }),
     ...(backlogTerms?.length && { backlogTerms }),
+    ...(skipsWait && { skipsWait }),
   }
 }
 

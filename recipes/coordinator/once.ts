@@ -21,10 +21,12 @@ import {
 } from '../../client/internal.js'
 import type { Callback } from '../core/callbacks/callback.js'
 import { hasCode, isTransient } from '../core/errors.js'
+import { explainNoRoom, markBacklog, toKeptBacklog } from '../core/no-room.js'
 import type { Owner } from '../core/owner.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { onAbort } from '../core/retry/abort.js'
 import { retryUntilAborted, retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { toFolder } from '../core/session/lease-groups.js'
 import { runOperation } from '../core/waiting/operation.js'
 import { withTimeLimit } from '../core/waiting/time-limit.js'
 import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
@@ -203,18 +205,30 @@ export class OnceCall {
     })
   }
 
-  /** The put never runs, but refuses a user without the permission or the room for a result. */
   async #readAsHolder(lock: Lock): Promise<string | undefined> {
-    const key = this.#key
     const { signal } = lock
-    const result = await retryUntilAborted(this.#client, signal, () =>
-      this.#client.txn().then(op.get(key)).else(op.put(key, '')).commit({ signal }),
-    )
-    const stored = result.succeeded ? result.responses[0].kvs[0] : undefined
-    if (stored !== undefined) return stored.text()
+    const record = await retryUntilAborted(this.#client, signal, () => this.#readOrAdmit(signal))
+    if (record !== undefined) return record
     if (lock.held) await this.#mutex.session.waitUntilCertain()
     if (!lock.held) throw lock.signal.reason
     return undefined
+  }
+
+  /**
+   * Returns the stored record, or undefined if the work may run. The put never runs, but refuses a
+   * user without the permission or the room for a result.
+   */
+  async #readOrAdmit(signal: AbortSignal): Promise<string | undefined> {
+    const key = this.#key
+    const txn = markBacklog(this.#client.txn(), toKeptBacklog(`${toFolder(key)}/`))
+    try {
+      const result = await txn.then(op.get(key)).else(op.put(key, '')).commit({ signal })
+      return result.succeeded ? result.responses[0].kvs[0]?.text() : undefined
+    } catch (error) {
+      const { record } = hasCode(error, 'no-space') ? await this.#read(signal) : {}
+      if (record !== undefined) return record
+      throw explainNoRoom(error, `the result '${key}'`, 'Pass keepMs, or delete old results.')
+    }
   }
 
   /** Returns the record that has been stored. Keeps the key until then, since the work is done. */

@@ -25,6 +25,7 @@ import {
 } from '../core/commits/confirmed-commits.js'
 import { FairAccess, type FairnessParts } from '../core/fairness/fair-access.js'
 import { MergedWrites } from '../core/merging/merged-writes.js'
+import { isHeldBack, isNoRoom, type RecipeBacklog } from '../core/no-room.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
 import { ConflictError } from '../stm/stm.js'
 
@@ -94,6 +95,11 @@ export class AtomicValue {
   readonly key: string
   /** Prefix of the keys of the clients that wait for their turn. */
   readonly linePrefix: string
+  /**
+   * Makes the creation of the key a producer's write, which a full store refuses. Cleared once this
+   * object has seen the key.
+   */
+  backlog: RecipeBacklog | undefined
   readonly #label: string
   readonly #markerPrefix: string | undefined
   #lastState: AtomicValueState | undefined
@@ -159,6 +165,8 @@ export class AtomicValue {
     if (this.client.connectionError !== undefined) this.#lastState = undefined
     let isFresh = this.#lastState === undefined
     let before = this.#lastState ?? (await read())
+    // Only a key that is certainly missing waits for room.
+    let skipsWait = true
     try {
       for (let attempt = 1; ;) {
         waiting.throwIfEnded()
@@ -173,11 +181,21 @@ export class AtomicValue {
         const needsMarker = this.#markerPrefix && this.client.guarantees.writes !== 'exactly-once'
         const isRelative = value.relative !== undefined && !needsMarker
         const isGuess = before === ASSUMED
-        const result = await access.commit(
-          waiting,
-          { looks: access.mustLook(), isRelative, isGuess },
-          (parts) => this.#commit(before, value, parts, !access.isContended, waiting),
-        )
+        const backlog: RecipeBacklog | undefined = this.backlog && { ...this.backlog, skipsWait }
+        let result: CommitResult
+        try {
+          result = await access.commit(
+            waiting,
+            { looks: access.mustLook(), isRelative, isGuess },
+            (parts) => this.#commit(before, value, backlog, parts, !access.isContended, waiting),
+          )
+        } catch (error) {
+          if (!backlog?.skipsWait || !isHeldBack(error)) throw error
+          before = await read()
+          if (this.backlog && isNoRoom(error)) throw error
+          skipsWait = false
+          continue
+        }
         if (result.succeeded) return this.#recordChange(before, value, result)
         if (attempt >= ATTEMPTS_MAX) throw new ConflictError(this.#label, attempt)
         before = this.#recordResponse(result.responses, previousState)
@@ -217,6 +235,7 @@ export class AtomicValue {
   async #commit(
     before: AtomicValueState,
     { text, lease = 0n, relative, also = [] }: NextValue,
+    backlog: RecipeBacklog | undefined,
     fairness: FairnessParts,
     mayMerge: boolean,
     waiting: WaitContext,
@@ -233,6 +252,7 @@ export class AtomicValue {
           condition,
           guard,
           write: writes[0]!,
+          backlog,
         })
         const revision = merged && (await awaitCommit(merged, waiting))
         if (revision !== undefined) return { succeeded: true, responses: [], revision }
@@ -241,7 +261,7 @@ export class AtomicValue {
       const conditions = [condition, ...fairness.conditions]
       // A change that the leader rebases cannot make another relative change fail.
       const rebase = relative && encodeRebase(guard ? 2 : 1, relative)
-      const transaction = { conditions, writes, reads: [op.get(key)], rebase }
+      const transaction = { conditions, writes, reads: [op.get(key)], rebase, backlog }
       if (markerPrefix === undefined) return await commitWithoutMarker(client, transaction, waiting)
       return await ConfirmedCommits.forClient(client, markerPrefix).commit(transaction, waiting)
     } catch (error) {
@@ -286,6 +306,7 @@ export class AtomicValue {
    * Caches the state, unless it is older than the cached one: responses can arrive out of order.
    */
   #updateLastState(state: AtomicValueState): AtomicValueState {
+    if (state.modRevision > 0) this.backlog = undefined
     if (state.modRevision === 0 || state.modRevision > (this.#lastState?.modRevision ?? 0))
       this.#lastState = state
     return this.#lastState ?? state

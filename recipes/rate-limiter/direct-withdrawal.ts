@@ -9,6 +9,7 @@
 import { compare, type OpResult, type RequestOptions } from '../../client/index.js'
 import {
   applyWithdrawal,
+  type BacklogTxn,
   ClientMap,
   CompareTarget,
   commitWire,
@@ -19,9 +20,10 @@ import {
   toText,
   toTxnResult,
 } from '../../client/internal.js'
-import { hasCode } from '../core/errors.js'
+import { hasCode, isOutcomeUnknown } from '../core/errors.js'
 import { LOOK_INTERVAL_MS } from '../core/fairness/fair-access.js'
 import { EXACT } from '../core/fairness/line.js'
+import { isHeldBack, markWireBacklog } from '../core/no-room.js'
 import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { getLeaseGroup } from '../core/session/lease-groups.js'
 import type { AtomicValue, AtomicValueChange } from '../counters/atomic-value.js'
@@ -114,7 +116,7 @@ export class DirectWithdrawal {
     const created = createCount(rate, atMs)
     Object.assign(created, applyWithdrawal(change, created))
     const isMissing = { target: CompareTarget.MOD, key, modRevision: 0 }
-    const request = {
+    const request: BacklogTxn = {
       compare: this.#mustLook()
         ? [isMissing, compare({ prefix: linePrefix + EXACT }).missing().wire]
         : [isMissing],
@@ -122,6 +124,8 @@ export class DirectWithdrawal {
       failure: [{ requestRange: { key } }],
       rebase: encodeRebase(1, change),
     }
+    const { backlog } = this.#value
+    if (backlog) markWireBacklog(request, backlog)
     const settle = trackRequest(client)
     try {
       const response = await commitWire(client, request, options)
@@ -132,12 +136,14 @@ export class DirectWithdrawal {
       this.wasShared = (before?.modRevision ?? 0) !== this.revision
       this.#record(after, (before?.version ?? 0) + 1, response.header!.revision)
       this.#isUnreported = true
+      this.#value.backlog = undefined
       return true
     } catch (error) {
       if (hasCode(error, 'lease-not-found')) leases.reset()
       else if (hasCode(error, 'permission-denied')) deniedAtMs.set(client, '', client.clock.now())
+      else if (isHeldBack(error)) this.tokens = 0
       else throw error
-      if (error.outcomeUnknown) throw error
+      if (isOutcomeUnknown(error)) throw error
       return undefined
     } finally {
       settle()

@@ -23,6 +23,7 @@ import { DifferingOptions } from '../core/checks/differing-options.js'
 import { FairAccess } from '../core/fairness/fair-access.js'
 import type { TurnRequest } from '../core/fairness/line.js'
 import { CallMerger } from '../core/merging/call-merger.js'
+import { explainNoRoom, toKeptBacklog } from '../core/no-room.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import {
   AtomicValue,
@@ -130,8 +131,18 @@ export class TokenBucket {
   /** The value that this object last tried to write, which it need not parse. */
   #written: { readonly text: string; readonly bucket: Bucket } | undefined
 
-  /** @param label subject of error messages, such as "The rate limiter 'a'". */
-  constructor(client: Keyspace, name: string, label: string, rate: Rate, failsOpen: boolean) {
+  /**
+   * @param label subject of error messages, such as "The rate limiter 'a'".
+   * @param folder has only limiters. They form one backlog, which a new name adds to.
+   */
+  constructor(
+    client: Keyspace,
+    name: string,
+    label: string,
+    rate: Rate,
+    failsOpen: boolean,
+    folder: string,
+  ) {
     const key = `${name}/bucket`
     this.#name = name
     this.#failsOpen = failsOpen
@@ -141,6 +152,7 @@ export class TokenBucket {
     this.#label = label
     this.#ownRate = rate
     this.#value = new AtomicValue(client, key, label)
+    this.#value.backlog = toKeptBacklog(`${folder}/`)
     this.#direct = new DirectWithdrawal(this.#value, name, rate)
     this.#batchKey = `${this.#rateText} ${rate.windowLimit} ${rate.blockMs} ${key}`
   }
@@ -188,22 +200,24 @@ export class TokenBucket {
   /** Stores a rate for all processes. The key then does not expire. */
   async setOverride(override: Rate, waiting: WaitContext): Promise<void> {
     this.#direct.suspend()
-    const { after } = await this.#value.update((state) => {
-      const bucket = this.#refill(state)
-      const count = this.#selectCount(bucket)
-      const { tokens: left, atMs, log } = count
-      const added = Math.max(0, override.burst - getTokenRate(count, this.rate).burst)
-      const tokens = Math.min(left + added, override.burst)
-      return {
-        text: JSON.stringify({
-          ...bucket,
-          tokens,
-          atMs: Math.max(atMs, bucket.atMs),
-          log,
-          override,
-        }),
-      }
-    }, waiting)
+    const { after } = await this.#value
+      .update((state) => {
+        const bucket = this.#refill(state)
+        const count = this.#selectCount(bucket)
+        const { tokens: left, atMs, log } = count
+        const added = Math.max(0, override.burst - getTokenRate(count, this.rate).burst)
+        const tokens = Math.min(left + added, override.burst)
+        return {
+          text: JSON.stringify({
+            ...bucket,
+            tokens,
+            atMs: Math.max(atMs, bucket.atMs),
+            log,
+            override,
+          }),
+        }
+      }, waiting)
+      .catch(this.#rethrow)
     this.#refill(after)
     this.#remember(this.#known!)
   }
@@ -412,7 +426,12 @@ export class TokenBucket {
         relative: isRelative ? this.#describeWithdrawal(take, bucket, state) : undefined,
         also: demands.flatMap((demand) => demand.also?.(demand.taken) ?? []),
       }
-    })
+    }).catch(this.#rethrow)
+  }
+
+  readonly #rethrow = (error: unknown): never => {
+    const remedy = 'Use fewer names, or shorter intervals.'
+    throw explainNoRoom(error, `the rate limiter '${this.#name}'`, remedy)
   }
 
   #describeWithdrawal(take: number, refilled: Bucket, { receivedAtMs }: AtomicValueState) {

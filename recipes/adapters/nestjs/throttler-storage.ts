@@ -12,6 +12,7 @@ import {
 import type { Coordinator } from '../../coordinator/coordinator.js'
 import { CoordinatorKeys, encodeName } from '../../coordinator/keys.js'
 import { LimitedLog } from '../../core/limited-log.js'
+import { toFolder } from '../../core/session/lease-groups.js'
 import { runOperation } from '../../core/waiting/operation.js'
 import { isDownOrFull } from '../../rate-limiter/fail-open.js'
 import { createDemand, type Demand, TokenBucket } from '../../rate-limiter/token-bucket.js'
@@ -91,7 +92,14 @@ export class ConclaveThrottlerStorage {
     // The tokens never run out, so only the window counts, and its limit may differ between calls.
     const rate = { limit: SETTING_MAX, burst: SETTING_MAX, intervalMs, windowLimit, blockMs }
     const label = `The limit '${name}'`
-    const bucket = new TokenBucket(this.#app.client, name, label, rate, this.#failOpen)
+    const bucket = new TokenBucket(
+      this.#app.client,
+      name,
+      label,
+      rate,
+      this.#failOpen,
+      toFolder(name),
+    )
     const answer = intervalMs === 0 ? undefined : await this.#take(bucket, label)
     const { taken = 1, left = windowLimit } = answer ?? {}
     const isBlocked = taken === 0

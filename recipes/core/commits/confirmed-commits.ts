@@ -14,6 +14,7 @@ import {
 } from '../../../client/index.js'
 import { ClientMap } from '../../../client/internal.js'
 import { createOutcomeUnknownError, hasCode, isOutcomeUnknown } from '../errors.js'
+import { markBacklog, type RecipeBacklog } from '../no-room.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
 import type { WaitContext } from '../waiting/wait-context.js'
@@ -28,6 +29,8 @@ export interface TransactionSpec {
   readonly reads: readonly Op[]
   /** See client/wire/rebase.ts. Ignored with a marker, which cannot tell what was written. */
   readonly rebase?: string | undefined
+  /** The backlog that the writes add to. Ignored with a marker. */
+  readonly backlog?: RecipeBacklog | undefined
 }
 
 /** The outcome of a transaction. */
@@ -256,7 +259,7 @@ export class ConfirmedCommits {
  */
 export async function commitWithoutMarker(
   client: Keyspace,
-  { conditions, writes, reads, rebase }: TransactionSpec,
+  { conditions, writes, reads, rebase, backlog }: TransactionSpec,
   waiting: WaitContext,
 ): Promise<CommitResult> {
   const txn = client
@@ -265,6 +268,7 @@ export async function commitWithoutMarker(
     .then(...writes)
     .else(...reads)
   if (rebase !== undefined) txn.allowRebase(rebase)
+  if (backlog !== undefined) markBacklog(txn, backlog)
   return awaitCommit(txn.commit(waiting.requestLimit), waiting)
 }
 

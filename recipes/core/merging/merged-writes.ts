@@ -4,7 +4,9 @@
  */
 
 import type { Compare, Keyspace, Op } from '../../../client/index.js'
+import { isBusy } from '../../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
+import { markBacklog, type RecipeBacklog } from '../no-room.js'
 import { trackRequest } from '../retry/unanswered-requests.js'
 import { CallMerger } from './call-merger.js'
 
@@ -16,6 +18,8 @@ export interface ConditionalWrite {
   /** A second condition, on keys that no other merged write changes. */
   readonly guard?: Compare | undefined
   readonly write: Op
+  /** The backlog that the write may add to. A merged transaction does not wait for room. */
+  readonly backlog?: RecipeBacklog | undefined
 }
 
 /** Upper bound on the writes in a transaction. etcd allows 128 by default. */
@@ -32,7 +36,14 @@ export class MergedWrites {
   readonly #merger = new CallMerger(
     async (writes: readonly ConditionalWrite[], client) => {
       if (writes.length === 1 || !areIndependent(writes)) return undefined
-      const revision = await commitTogether(client, writes)
+      let revision: number | undefined
+      try {
+        revision = await commitTogether(client, writes)
+      } catch (error) {
+        // A wait for room says nothing about other processes, so merging goes on.
+        if (isBusy(error) && writes.some(({ backlog }) => backlog)) return undefined
+        throw error
+      }
       if (revision === undefined) this.#pausedUntilMs.set(client, client.clock.now() + PAUSE_MS)
       return revision
     },
@@ -66,8 +77,10 @@ function areIndependent(writes: readonly ConditionalWrite[]): boolean {
 async function commitTogether(client: Keyspace, writes: readonly ConditionalWrite[]) {
   const settle = trackRequest(client)
   try {
-    const { succeeded, revision } = await client
-      .txn()
+    const txn = client.txn()
+    const backlog = writes.find((one) => one.backlog)?.backlog
+    if (backlog) markBacklog(txn, { ...backlog, skipsWait: true })
+    const { succeeded, revision } = await txn
       .if(...writes.map(({ condition }) => condition))
       .if(...writes.flatMap(({ guard }) => guard ?? []))
       .then(...writes.map(({ write }) => write))

@@ -4,9 +4,8 @@
  */
 
 import type { Keyspace, Txn } from '../../../client/index.js'
-import { isBusy } from '../../../client/internal.js'
 import { type Failure, shortenFailure } from '../../core/failure-record.js'
-import { isNoRoom, markBacklog } from '../../core/no-room.js'
+import { isHeldBack, isNoRoom, markBacklog } from '../../core/no-room.js'
 import type { QueueKeys } from './keys.js'
 
 /** Time for which failures stay short once one had no room, since finding that out can be slow. */
@@ -28,7 +27,7 @@ export async function writeFailure<T>(
     if (client.clock.now() >= (shortUntilMs.get(keys) ?? Number.NEGATIVE_INFINITY))
       return await commit(markBacklog(client.txn(), `${keys.name}/`), failure)
   } catch (error) {
-    if (!isNoRoom(error) && !isBusy(error)) throw error
+    if (!isHeldBack(error)) throw error
     shortUntilMs.set(keys, client.clock.now() + SHORT_MS)
   }
   const short = shortenFailure(failure)

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
-import { Mutex, Queue, Topic } from '../../../recipes/index.js'
+import { Coordinator, Mutex, Queue, Topic } from '../../../recipes/index.js'
 import { byDepth } from '../../support/depth.js'
 import { etcdServer, ProcessCluster } from '../../support/processes/process-cluster.js'
 import { currentEtcd, describeWithCurrentEtcd } from '../../support/tools/current-etcd.js'
@@ -61,6 +61,31 @@ describeWithCurrentEtcd('etcd with a quota of 16 MiB', () => {
     for (const error of errors) expect(error.message).toContain('a value of this size')
     await new Mutex(client, 'lock').using(() => {})
     expect((await client.maintenance.status()).dbSizeBytes).toBeLessThan(14 * 2 ** 20)
+  })
+
+  test('new work for `once` and new limiters are refused, while known ones go on', async () => {
+    const rate = { limit: 100, intervalMs: 3_600_000 }
+    const createApp = () => new Coordinator({ service: 'shop', client: open() })
+    await using first = createApp()
+    await first.once('old', () => 'stored')
+    await first.limiter('old', rate).take()
+    const { kv, maintenance } = first.client
+    for (let i = 0; i < 60; i++) await kv.put(`large/${i}`, VALUE)
+    // Well above the limit of 90%, since the size in use varies by some pages.
+    for (let i = 0; (await maintenance.status()).dbSizeInUseBytes < 0.92 * 16 * 2 ** 20; i++) {
+      await kv.put(`filler/${i}`, VALUE.slice(0, 50_000))
+      // Makes etcd commit, so that it reports its size.
+      await maintenance.hash()
+    }
+    await using app = createApp()
+    const work = jest.fn()
+    const refusal = { code: 'no-space', outcomeUnknown: false }
+    await expect(app.once('new', work)).rejects.toMatchObject(refusal)
+    await expect(app.limiter('new', rate).take()).rejects.toMatchObject(refusal)
+    expect(await app.once('old', work)).toBe('stored')
+    expect(work).not.toHaveBeenCalled()
+    expect(await app.limiter('old', rate).take()).toMatchObject({ granted: true, remaining: 98 })
+    await app.lock('invoice', () => {})
   })
 
   if (byDepth(false, true))

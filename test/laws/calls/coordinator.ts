@@ -67,7 +67,7 @@ export const COORDINATOR_ROWS = [
     lead: (_, c) => c.app.lead(c.id, c.callback),
   }),
 
-  ...rows('Coordinator', 'produces 3s handler input', nothing, readJobData, {
+  ...rows('Coordinator', 'writes 3s handler input', nothing, readJobData, {
     schedule: (_, c) => c.app.schedule(c.id, EVERY_SECOND, c.callback, toJobOptions(c)),
   }),
   ...rows('Coordinator', 'writes 3s handler input', scheduleJobs, readJobData, {

@@ -163,7 +163,7 @@ export const CRON_ROWS = [
 
   ...rows('', 'local', nothing, { newGoJob: (_, c) => newGoJob(c.keyspace, c.name, c.id) }),
   ...rows('GoJob', 'local', createGoJob(false), { isExist: (node, c) => node.isExist(c.id) }),
-  ...rows('GoJob', 'writes', createGoJob(false), { startAll: (node) => node.startAll() }),
+  ...rows('GoJob', 'produces', createGoJob(false), { startAll: (node) => node.startAll() }),
   ...rows('GoJob', 'produces client handler', createGoJob(true), {
     addJob: (node, c) => node.addJob(EVERY_SECOND, toTask(`${c.id}-new`, c.callback)),
   }),

@@ -20,6 +20,8 @@ export const LIMITER_ROWS = [
   ...rows('RateLimiter', 'produces timeoutMs', nothing, {
     'take (new name)': (_, c) => limiter(c, c.id).take(c.options),
     'tryAcquire (new name)': (_, c) => limiter(c, c.id).tryAcquire(c.options),
+    'setLimit (new name)': (_, c) =>
+      limiter(c, c.id).setLimit({ limit: 5, intervalMs: 1_000 }, c.options),
   }),
   ...rows('RateLimiter', 'produces waitMs', nothing, {
     'acquire (new name)': (_, c) => limiter(c, c.id).acquire(c.options),
