@@ -102,7 +102,10 @@ export class DoubleBarrierAttempt {
         }
       }
     } catch (error) {
-      const entered = await this.#withdraw().catch(() => undefined)
+      const entered = await this.#withdraw().catch(() => {
+        // The withdrawal also puts a key, which a deletion alone does not need room for.
+        this.#session.getLocalLock(this.#key).deleteKeyLater()
+      })
       if (entered === undefined) throw error
       return entered
     }

@@ -2,7 +2,7 @@
 
 import { ConclaveError, type GetOpResult, op, type RequestOptions } from '../../client/index.js'
 import { checkInteger, checkOptionNames, withToJson } from '../../client/internal.js'
-import { LostError, NotHeldError } from '../core/errors.js'
+import { LostError, NotHeldError, withOutcomeUnknown } from '../core/errors.js'
 import { deleteKey } from '../core/session/own-key.js'
 import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
@@ -110,7 +110,7 @@ export class DoubleBarrier {
 
   /**
    * Leaves the round, and waits until all participants have left or lost their sessions. Even if
-   * the wait fails, this participant has left, unless the cluster is unreachable.
+   * the wait fails, this participant leaves, so the error has `outcomeUnknown`.
    *
    * @throws {NotHeldError} if there is no round to leave.
    * @throws {LostError} if the session was lost or this participant's key was deleted.
@@ -124,6 +124,8 @@ export class DoubleBarrier {
     this.#entered = undefined
     try {
       await waiting.race(this.#leave(entered, waiting), WITHDRAW_TIMEOUT_MS)
+    } catch (error) {
+      throw withOutcomeUnknown(error)
     } finally {
       waiting.close()
     }

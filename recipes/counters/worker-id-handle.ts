@@ -76,6 +76,13 @@ export class WorkerId implements AsyncDisposable {
     this.#keySession.orphan()
   }
 
+  /** @internal Frees an id that no caller has received, and that therefore needs no quarantine. */
+  async discard(): Promise<void> {
+    if (this.#keySession === this.session) return this.release()
+    this.#removeLossListener()
+    await this.#keySession.close()
+  }
+
   /** Releases the id unless it has already been released or lost. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.held) await this.release().catch(rethrowUnlessLost)

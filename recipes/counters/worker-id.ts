@@ -204,7 +204,7 @@ export class WorkerIds {
     return this.#sessionRunner.run(options, this.#label, async (session, waiting) => {
       const worker = await run(session, waiting)
       // The id was acquired after the caller had stopped waiting, so release it.
-      if (waiting.isClosed) worker?.release().catch(() => {})
+      if (waiting.isClosed) worker?.discard().catch(() => {})
       return worker
     })
   }
@@ -230,7 +230,8 @@ export class WorkerIds {
     } finally {
       if (worker === undefined && keySession !== session) await keySession.close().catch(() => {})
       // A delayed request to create the id's key fails from here on, because it requires the mutex.
-      await lock[Symbol.asyncDispose]()
+      // A refused release is retried, and must not cost the caller its id.
+      await lock[Symbol.asyncDispose]().catch(() => {})
     }
   }
 

@@ -37,7 +37,7 @@ import {
   type SessionSourceOptions,
 } from '../core/session/resolve-session-source.js'
 import type { SessionSource } from '../core/session/source.js'
-import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { checkWaitOptions, type WaitOptions } from '../core/waiting/wait-context.js'
 import { type GroupEvents, GroupMember } from './group-member.js'
 import { type MemberChange, MemberList } from './member-list.js'
 import { PersistentNode } from './persistent-node.js'
@@ -198,14 +198,14 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
 
   /**
    * Joins the group, and rejoins after every loss until {@link leave}. If the wait fails, this
-   * process keeps trying to join in the background.
+   * process keeps trying to join in the background, and the error has `outcomeUnknown`.
    *
    * @throws {ConclaveError} `failed-precondition`: already joined, or no `memberId`;
    *   `deadline-exceeded`, with a `TakenError` as its cause if another member has the id;
    *   `cancelled`, `permission-denied`, `closed`, ….
    */
   async join(payload: T, options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     this.#checkOpen()
     if (this.memberId === undefined)
       throw new ConclaveError(
@@ -229,7 +229,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `failed-precondition`: not joined. Otherwise the same as {@link join}.
    */
   async update(payload: T, options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     this.#checkOpen()
     if (this.#node === undefined)
       throw new ConclaveError('failed-precondition', `Not in '${this.name}'. Call join() first.`)
@@ -252,7 +252,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `permission-denied`, `too-many-keys`, `closed`, ….
    */
   async ready(options: CacheWait = {}): Promise<number> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     const list = this.#getMemberList()
     await list.ready(options)
     return list.revision

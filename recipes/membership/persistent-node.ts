@@ -23,13 +23,7 @@ import {
 import { copyData, getSharedCopy } from '../core/cached-values.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
-import {
-  hasCode,
-  isTransient,
-  NotHeldError,
-  TakenError,
-  withOutcomeUnknown,
-} from '../core/errors.js'
+import { isTransient, NotHeldError, TakenError, withOutcomeUnknown } from '../core/errors.js'
 import {
   createEmittingListener,
   FAILURE_EVENTS,
@@ -41,7 +35,11 @@ import type { Problems } from '../core/problems.js'
 import { waitWithCloseTimeout } from '../core/session/closing.js'
 import { resolveSessionSource } from '../core/session/resolve-session-source.js'
 import type { SessionSource } from '../core/session/source.js'
-import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import {
+  checkWaitOptions,
+  type WaitOptions,
+  withClientTimeout,
+} from '../core/waiting/wait-context.js'
 import { Waiters } from '../locks/waiters.js'
 import { type AbsenceReason, KeyReconciler } from './key-reconciler.js'
 import { OwnKeyState } from './own-key-state.js'
@@ -213,7 +211,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    * @throws the same errors as {@link ready}.
    */
   async start(options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     this.begin()
     return this.#waitForWrite(options)
   }
@@ -231,7 +229,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    *   `failed-precondition`: the node is not started, or is paused; `closed`.
    */
   async ready(options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     if (this.#state === 'closed') throw createClosedError()
     if (this.#state !== 'started')
       throw new ConclaveError(
@@ -262,7 +260,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    *   {@link ready}.
    */
   async update(value: T, options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     if (this.#state === 'closed') throw createClosedError()
     this.#bytes = this.#encode(value)
     this.#value = copyData(value)
@@ -287,7 +285,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
 
   /** Puts the key back after {@link pause}. Throws the same errors as {@link ready}. */
   async resume(options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     if (this.#state === 'paused') this.#startRun()
     return this.#waitForWrite(options)
   }
@@ -312,8 +310,8 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     try {
       await this.ready(options)
     } catch (error) {
-      const isWaitOver = isTransient(error) || hasCode(error, 'cancelled')
-      throw isWaitOver && this.#state === 'started' ? withOutcomeUnknown(error) : error
+      const goesOn = this.#state === 'started' && this.#endError === undefined
+      throw goesOn ? withOutcomeUnknown(error) : error
     }
   }
 
@@ -420,7 +418,8 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
 }
 
 function createUnconfirmedDeletionError(key: string): ConclaveError {
-  return new ConclaveError('unavailable', `Could not confirm that the key ${key} was deleted.`)
+  const text = `Could not confirm that the key ${key} was deleted.`
+  return new ConclaveError('unavailable', text, { outcomeUnknown: true })
 }
 
 function createClosedError(): ConclaveError {

@@ -26,7 +26,7 @@ import {
   recognizeCopies,
 } from '../../client/internal.js'
 import { checkClient, checkCodec, checkHandler, checkInternalCall } from '../core/checks/values.js'
-import { hasCode } from '../core/errors.js'
+import { hasCode, withOutcomeUnknown } from '../core/errors.js'
 import { getClientBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
 import type { LinedWrite } from '../core/outage/write-line.js'
 import type { Owner } from '../core/owner.js'
@@ -282,11 +282,21 @@ export class Topic<Out, In = Out> {
   ): AsyncGenerator<TopicMessage<Out>, void, undefined> {
     this.#owner?.checkBefore('closed')
     const leaveOwner = this.#owner?.add({ end })
+    const start = { mayHaveStoredCursor: false }
+    const onListed = () => {
+      start.mayHaveStoredCursor = false
+      hooks.onListed?.()
+    }
     try {
-      const first = await this.#findStartRevision(from, signal)
-      const all = new Subscription(this.#store, this.#codec, first, signal, hooks).messages()
+      const first = await this.#findStartRevision(from, signal, start)
+      const all = new Subscription(this.#store, this.#codec, first, signal, {
+        ...hooks,
+        onListed,
+      }).messages()
       const isWatched = this.#owner !== undefined || hooks.onRefusal !== undefined
       yield* isWatched ? watchSubscriber(this, this.#owner?.problems, all, signal) : all
+    } catch (error) {
+      throw start.mayHaveStoredCursor ? withOutcomeUnknown(error) : error
     } finally {
       leaveOwner?.()
     }
@@ -296,12 +306,13 @@ export class Topic<Out, In = Out> {
   async #findStartRevision(
     from: NonNullable<SubscribeOptions['from']>,
     signal: AbortSignal,
+    start: { mayHaveStoredCursor: boolean },
   ): Promise<number> {
     if (typeof from === 'number') return from
     if (from === 'oldest') return 0
     const read = async () => {
       if (from === 'new') return (await this.#store.list(1, 0, { signal })).revision + 1
-      return from.start(signal)
+      return from.start(signal, start)
     }
     const shouldStop = () => signal.aborted || this.client.closed
     const revision = await retryUntilSettled(this.client, shouldStop, read, signal)
@@ -349,7 +360,7 @@ export class TopicCursor {
   }
 
   /** @internal Stores the cursor if it is new. Returns the first revision to deliver. */
-  async start(signal: AbortSignal): Promise<number> {
+  async start(signal: AbortSignal, outcome: { mayHaveStoredCursor: boolean }): Promise<number> {
     const [client, key] = [this.#client, this.#key]
     const read = client.txn().then(op.get(key), op.get(this.#floorKey))
     const [cursor, floor] = (await read.commit({ signal })).responses.map(({ kvs }) => kvs[0])
@@ -358,6 +369,7 @@ export class TopicCursor {
       .txn()
       .if(compare(key).missing())
       .then(op.put(key, formatRevision(0)))
+    outcome.mayHaveStoredCursor = true
     await create.commit({ signal }).catch((error: unknown) => {
       // The subscriber can still read, and `ack` reports the refusal.
       if (!hasCode(error, 'no-space') && !hasCode(error, 'permission-denied')) throw error

@@ -12,21 +12,13 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import {
-  checkOptionNames,
-  checkPositive,
-  checkSignal,
-  type Listener,
-  omitUndefined,
-  randomId,
-  sleep,
-} from '../../client/internal.js'
+import { type Listener, omitUndefined, randomId, sleep } from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import type { Problems } from '../core/problems.js'
 import { CLOSE_TIMEOUT_MS } from '../core/session/closing.js'
 import { SessionSource } from '../core/session/source.js'
-import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { checkWaitOptions, type WaitOptions } from '../core/waiting/wait-context.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
 import { checkDrainOptions, type DrainOptions, waitUntilIdle } from './drain.js'
@@ -296,9 +288,7 @@ export class Registration implements AsyncDisposable {
 
   /** Checks a call before it changes anything. */
   #checkCall(call: 'update' | 'pause' | 'resume' | 'ready', options: WaitOptions = {}): void {
-    checkOptionNames(options, WAIT_NAMES)
-    if (options.timeoutMs !== undefined) checkPositive(options.timeoutMs, 'timeoutMs')
-    checkSignal(options.signal)
+    checkWaitOptions(options)
     const state = this.#leavingStatus ?? (this.#pausing && 'paused')
     if (state !== 'closed' && state !== (call === 'ready' ? 'paused' : 'draining')) return
     const when = state === 'draining' ? ' when drain() has finished' : ''

@@ -16,7 +16,7 @@ import {
   withTimeLeft,
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
-import { isTransient, type LossReason, LostError } from '../errors.js'
+import { isTransient, type LossReason, LostError, withOutcomeUnknown } from '../errors.js'
 import type { LossFinding } from '../losses/loss.js'
 import { reportLoss } from '../losses/loss-reports.js'
 import { retryUntilSettled } from '../retry/retry-until-settled.js'
@@ -435,7 +435,7 @@ export class Session implements AsyncDisposable {
       if (!isRevoked) return abandonLease(this.client, this.id, clock.now())
     } catch (error) {
       const { code } = error as ConclaveError
-      if (code !== 'lease-not-found' && code !== 'closed') throw error
+      if (code !== 'lease-not-found' && code !== 'closed') throw withOutcomeUnknown(error)
     }
     if (needsNotice) await revokeNotice(this.client, this.id, limit())
   }

@@ -47,6 +47,13 @@ export interface WaitOptions {
 /** Names of the {@link WaitOptions}. */
 export const WAIT_NAMES: Known<keyof WaitOptions> = { signal: true, timeoutMs: true }
 
+/** Checks the options of a wait, before its call changes anything. @throws {ConclaveError} */
+export function checkWaitOptions(options: WaitOptions): void {
+  checkOptionNames(options, WAIT_NAMES)
+  if (options.timeoutMs !== undefined) checkPositive(options.timeoutMs, 'timeoutMs')
+  checkSignal(options.signal)
+}
+
 export type { Obstacle }
 
 /** Applies the client's time limit to a call that waits only for the cluster, unless it has one. */
@@ -124,14 +131,12 @@ export class WaitContext {
    * @throws {ConclaveError} `invalid-argument`.
    */
   constructor(base: Session | Keyspace, options: WaitOptions, label: string, outer?: WaitContext) {
-    checkOptionNames(options, WAIT_NAMES)
+    checkWaitOptions(options)
     const { signal, timeoutMs } = options
     this.#session = 'onLost' in base ? base : undefined
     this.client = 'onLost' in base ? base.client : base
     this.#clock = getRunningClock(this.client.clock)
     this.#label = label
-    if (timeoutMs !== undefined) checkPositive(timeoutMs, 'timeoutMs')
-    checkSignal(signal)
     this.#checkAlive()
     this.#startedAtMs = this.#clock.now()
     this.#callerSignal = signal

@@ -10,6 +10,7 @@ import { sleep } from '../../../client/host/clock.js'
 import { type Log, silentLog } from '../../../client/host/log.js'
 import type { Channel, Transport } from '../../../client/host/transport.js'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
+import { etcdErrors } from '../../../client/wire/etcd-errors.js'
 import type { WatchResponse } from '../../../client/wire/generated/rpc.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
 import { SeededRandom } from '../random.js'
@@ -23,8 +24,9 @@ import { WorkerClock } from './worker-clock.js'
  * - `arrivesLate`: the call fails, but the server executes the request once the test continues it.
  * - `held`: the request is sent only once the test continues it.
  * - `refused`: the call fails as if the database were full.
+ * - `denied`: the call fails as if the user lacked the permission.
  */
-export type RequestFault = 'answerLost' | 'arrivesLate' | 'held' | 'refused'
+export type RequestFault = 'answerLost' | 'arrivesLate' | 'held' | 'refused' | 'denied'
 
 type RequestTest = (request: object) => boolean
 
@@ -257,6 +259,7 @@ class FaultyTransport implements Transport {
     injected.sent(async () => {
       if (injected.fault === 'arrivesLate') await send()
     })
+    if (injected.fault === 'denied') throw etcdErrors.permissionDenied.error()
     if (injected.fault === 'refused')
       throw new RpcError(Status.RESOURCE_EXHAUSTED, 'etcdserver: mvcc: database space exceeded')
     throw new RpcError(Status.UNAVAILABLE, 'the connection broke before the response arrived')
