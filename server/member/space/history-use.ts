@@ -96,11 +96,13 @@ export class HistoryUse {
    * Returns what watches and reads need, as of the last {@link tick}.
    *
    * @param inactivityMs time after which a read, or a watch without progress, counts as inactive.
+   * @param includesReads whether reads count at all.
    */
-  neededHistory(inactivityMs: number): NeededHistory {
+  neededHistory(inactivityMs: number, includesReads = true): NeededHistory {
     const nowMs = this.#options.clock.now()
     const needs: Need[] = [...this.#watches.values()]
-    for (const [revision, { sinceMs }] of this.#reads) needs.push({ revision, sinceMs })
+    if (includesReads)
+      for (const [revision, { sinceMs }] of this.#reads) needs.push({ revision, sinceMs })
     let needed: number | undefined
     let active: number | undefined
     for (const { revision, sinceMs } of needs) {

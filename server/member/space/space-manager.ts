@@ -244,7 +244,9 @@ export class SpaceManager {
     const ofMemory = bytes < compactAtBytes ? 0 : COMPACT_PERMILLE
     const usedPermille = Math.max(ofQuota, ofMemory, Math.min(ofHistory, FULL_PERMILLE))
     const mayDisarm = this.#mayDisarm(usedPermille, nowMs)
-    const { needed = 0, active = 0 } = historyUse.neededHistory(this.#retentionMs(nowMs))
+    // The grace of reads starts with the wait of the writes, so that a later read cannot extend it.
+    const hasGrace = nowMs - (this.#producerWait?.sinceMs ?? nowMs) < ALARM_RETENTION_MS
+    const { needed = 0, active = 0 } = historyUse.neededHistory(this.#retentionMs(nowMs), hasGrace)
     return {
       usedPermille,
       neededRevision: needed,
