@@ -224,7 +224,8 @@ describe('a job stored by the first release', () => {
     expect(seconds(name, from).map((one) => one + (atMs - nowMs) / 1_000)).toEqual([0, 1, 2])
     // Putting the same job again leaves the record unchanged; putting it with other data keeps its
     // due ticks.
-    expect(await sim.put(node, { name, schedule: EVERY_SECOND, catchUp: 'all' })).toBe(false)
+    const same = { name, schedule: EVERY_SECOND, catchUp: 'all', windowMs: 86_400_000 } as const
+    expect(await sim.put(node, same)).toBe(false)
     expect(await sim.put(node, { name, schedule: EVERY_SECOND, data: 1 })).toBe(true)
     await sim.run(3_000)
     expect(seconds(name, from)).toHaveLength(6)

@@ -34,7 +34,10 @@ test.each<[object, Partial<CronJob>]>([
     { timeoutMs: 5, jitterMs: 1 },
     { handlerTimeoutMs: 5, jitterMs: 1 },
   ],
-  [{ retry: { attempts: 5, minMs: 0 } }, { attemptsMax: 5, backoffMinMs: 0 }],
+  [{ retry: { attempts: 5, minMs: 0 } }, { attemptsMax: 5, backoffMinMs: 0, recover: 'mark-lost' }],
+  [{ retry: { attempts: 5, impliesRerun: true }, recover: 'rerun' }, { attemptsMax: 5 }],
+  [{ catchUp: 'all' }, { catchUp: 'all', windowMs: 86_400_000 }],
+  [{ catchUp: 'all', windowMs: Number.MAX_SAFE_INTEGER }, { catchUp: 'all' }],
   [
     { schedule: '@daily', sinceMs: 1, catchUp: 'all', windowMs: 60_000, graceMs: 86_400_000 },
     { schedule: '@daily' },
@@ -45,7 +48,7 @@ test.each<[object, Partial<CronJob>]>([
   ],
   [
     { retry: { attempts: 3, minMs: 10, maxMs: 20 }, jitterMs: 1 },
-    { backoffMaxMs: 20, jitterMs: 1, attemptsMax: 3, backoffMinMs: 10 },
+    { backoffMaxMs: 20, jitterMs: 1, attemptsMax: 3, backoffMinMs: 10, recover: 'mark-lost' },
   ],
 ])('a job with the stored fields %j has the options %j', async (stored, options) => {
   await store(stored)
@@ -81,14 +84,19 @@ test('a run has the stored spelling of `overlap` after each write', async () => 
   expect([...overlaps]).toEqual(['bufferAll'])
 })
 
-test('a declaration has the digest that 0.6 has stored for it', () => {
+test('a declaration has the digest that 0.7 has stored for it', () => {
   const declarations = new Declarations(new OwnJobs())
   const retry = { backoffMinMs: 10, attemptsMax: 3 }
-  const options = { overlap: 'buffer-one', ...retry, handlerTimeoutMs: 5 } as const
+  const options = {
+    overlap: 'buffer-one',
+    ...retry,
+    handlerTimeoutMs: 5,
+    recover: 'rerun',
+  } as const
   const job = { name: 'j', schedule: '@daily', catchUp: 'one', data: { a: 1 } } as const
   void declarations.add(
     { ...job, ...options },
     { wantsFirstRun: false, isReschedule: false, atMs: 0 },
   )
-  expect(declarations.digestOf('j')).toBe('oDndFeAsSouW')
+  expect(declarations.digestOf('j')).toBe('jJ16dyADb0BE')
 })

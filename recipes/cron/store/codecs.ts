@@ -2,17 +2,17 @@
  * The stored forms of jobs and open runs, which all releases share. No other file knows them.
  *
  * A record has `timeoutMs` for `handlerTimeoutMs`, an object `retry` for the retry options, and the
- * values of `overlap` and `recover` in camel case. Fields keep their order in both directions,
- * because records are compared as text.
+ * values of `overlap` and `recover` in camel case.
  *
- * The default of `catchUp` is stored as {@link DEFAULT_CATCH_UP}. A schedule that is stored without
- * a policy has `skip`.
+ * A default that has changed is stored as the options that mean the same, so every release obeys it.
+ * A record without those options has the first default: `catchUp: 'skip'`, a window of a day for
+ * `catchUp: 'all'`, and `recover: 'mark-lost'`.
  */
 
 import { json } from '../../../client/index.js'
 import { omitUndefined } from '../../../client/internal.js'
 import { hideOldSecrets, markHidden } from '../../core/stored-secrets.js'
-import { type CronJob, DEFAULTS, hasDefaultCatchUp, type JobRecord } from './job.js'
+import { type CronJob, DEFAULTS, getRecover, hasDefaultCatchUp, type JobRecord } from './job.js'
 import type { OpenRunRecord } from './records.js'
 
 type Fields = Record<string, unknown>
@@ -30,6 +30,9 @@ const RETRY_OPTIONS = new Set(['attemptsMax', 'backoffMinMs', 'backoffMaxMs'])
 /** The stored form of the default, since a record without a policy means `skip`. */
 const DEFAULT_CATCH_UP = { catchUp: 'all', windowMs: 60_000, graceMs: 86_400_000 }
 
+/** The stored `windowMs` of `catchUp: 'all'` without a window. */
+const NO_WINDOW_MS = Number.MAX_SAFE_INTEGER
+
 const fieldsCodec = json<Fields>()
 
 /** Converts between the record of a job and its stored text. */
@@ -46,6 +49,10 @@ export const jobCodec = {
       else job[name] = isSpelled(name) ? (OPTION_VALUES.get(field) ?? field) : field
     }
     if (!isDefault && hasDefaultCatchUp(job as unknown as JobRecord)) job['catchUp'] = 'skip'
+    if (job['catchUp'] === 'all') job['windowMs'] ??= DEFAULTS.windowMs
+    if (job['catchUp'] === 'all' && job['windowMs'] === NO_WINDOW_MS) delete job['windowMs']
+    if (impliesRerun(job as unknown as JobRecord)) job['recover'] = 'mark-lost'
+    if (Object(stored['retry']).impliesRerun) delete job['recover']
     return job as unknown as JobRecord
   },
 }
@@ -59,6 +66,13 @@ export const openRunCodec = {
     run['overlap'] = OPTION_VALUES.get(run['overlap']) ?? run['overlap']
     return run as unknown as OpenRunRecord
   },
+}
+
+/** Whether two records mean the same, whatever the order of their fields. */
+export function isSameRecord(a: JobRecord, b: JobRecord): boolean {
+  const toText = (job: JobRecord) =>
+    JSON.stringify(Object.entries(toStoredJob(job)).sort(([x], [y]) => (x < y ? -1 : 1)))
+  return toText(a) === toText(b)
 }
 
 /** Returns the text whose digest identifies a declared job in the records of its group. */
@@ -79,7 +93,14 @@ function toStoredJob(job: CronJob): Fields {
     else if (name === 'handlerTimeoutMs') stored['timeoutMs'] = field
     else stored[name] = isSpelled(name) ? (STORED_VALUES.get(field) ?? field) : field
   }
+  if (job.catchUp === 'all') stored['windowMs'] ??= NO_WINDOW_MS
+  if (impliesRerun(job))
+    Object.assign(stored, { retry: { ...retry, impliesRerun: true }, recover: 'rerun' })
   return hasDefaultCatchUp(job) ? Object.assign(stored, DEFAULT_CATCH_UP) : stored
+}
+
+function impliesRerun(job: CronJob): boolean {
+  return job.recover === undefined && getRecover(job) === 'rerun'
 }
 
 function toRetryOptions({ attempts, minMs, maxMs }: Fields): Fields {

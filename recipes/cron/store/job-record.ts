@@ -1,6 +1,6 @@
 /** Creates the stored record of a job. */
 
-import { jobCodec } from './codecs.js'
+import { isSameRecord } from './codecs.js'
 import type { CronJob, JobRecord } from './job.js'
 import { computeRunAtMs, hasSameDueTicks } from './job-times.js'
 
@@ -16,7 +16,11 @@ export interface StoredJob {
  * @param job a result of `toPlainJob`.
  * @param stored the current record. Without it, the times of the job start over.
  */
-export function createJobRecord(job: CronJob, wallMs: number, stored?: StoredJob): JobRecord {
+export function createJobRecord(
+  job: CronJob & Pick<JobRecord, 'declaration'>,
+  wallMs: number,
+  stored?: StoredJob,
+): JobRecord {
   const { runInMs, ...rest } = job
   const before = stored?.value
   const runAtMs = computeRunAtMs(job, wallMs, before)
@@ -31,6 +35,6 @@ export function createJobRecord(job: CronJob, wallMs: number, stored?: StoredJob
   const { sinceMs, times } = before
   if (times === undefined) return { ...record, sinceMs }
   const same = { ...record, sinceMs, times }
-  if (times.revision !== undefined || jobCodec.encode(same) === jobCodec.encode(before)) return same
+  if (times.revision !== undefined || isSameRecord(same, before)) return same
   return { ...same, times: { ...times, revision: stored!.modRevision } }
 }

@@ -14,7 +14,7 @@ import { hasCode } from '../../core/errors.js'
 import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { Slices } from '../../core/slices.js'
 import { checkJobZone } from './check-job.js'
-import { jobCodec } from './codecs.js'
+import { isSameRecord, jobCodec } from './codecs.js'
 import type { CronJob } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
 import { assertSameJob } from './job-names.js'
@@ -91,7 +91,7 @@ export class JobStore {
         if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
         const record = createJobRecord(job, nowMs, stored)
         const text = jobCodec.encode(record)
-        const isSame = kv?.text() === text
+        const isSame = stored !== undefined && isSameRecord(record, stored.value)
         const keepsTime = record.runAtMs !== undefined && record.runAtMs === stored?.value.runAtMs
         const tick = keepsTime ? await this.#readSingleTick(job.name, request) : undefined
         if (keepsTime && tick?.modRevision !== modRevision) continue

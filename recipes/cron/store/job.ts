@@ -24,8 +24,8 @@ export type OverlapOption =
  *
  * - `skip`: the latest tick runs if it is at most `graceMs` late, not counting jitter.
  * - `one`: the latest tick runs if it is at most `windowMs` late.
- * - `all`: the ticks that are at most `windowMs` late run, one at a time, oldest first. If there
- *   are more than `catchUpMax`, only the latest ones run.
+ * - `all`: the latest `catchUpMax` ticks run, one at a time, oldest first. `windowMs` can limit how
+ *   late they may be.
  */
 export type CatchUp = 'skip' | 'one' | 'all'
 
@@ -130,13 +130,13 @@ export interface CronJob<Data = unknown> {
   readonly catchUp?: CatchUp | undefined
   /** How late a tick may run with `catchUp: 'skip'`, in milliseconds. Default: 60,000. */
   readonly graceMs?: number | undefined
-  /** How late a tick may run with `catchUp: 'one'` or `'all'`, in milliseconds. Default: a day. */
+  /** How late a tick may run, in milliseconds. Default: a day, but no limit with `catchUp: 'all'`. */
   readonly windowMs?: number | undefined
   /** Maximum number of missed ticks that run with `catchUp: 'all'`. Default: 100. */
   readonly catchUpMax?: number | undefined
   /**
    * What happens to a run whose node crashes: `mark-lost` records it as lost, and `rerun` starts it
-   * again. Default: `mark-lost`.
+   * again. Default: `rerun` if `attemptsMax` is above 1.
    *
    * A tick thus runs at most once with `mark-lost`, and at least once with `rerun`, which gives up
    * after ten repeats. If the response to a claim is lost together with the session, the run counts
@@ -238,7 +238,6 @@ export const DEFAULTS = {
   graceMs: 60_000,
   windowMs: DAY_MS,
   catchUpMax: 100,
-  recover: 'mark-lost',
   backoffMinMs: 1_000,
   backoffMaxMs: 60_000,
   jitterMs: 0,
@@ -262,6 +261,11 @@ export function withImpliedOptions(job: CronJob): CronJob {
 /** Whether a job has a schedule, and leaves its late ticks to the default of `catchUp`. */
 export function hasDefaultCatchUp({ schedule, catchUp, graceMs }: CronJob): boolean {
   return schedule !== undefined && (catchUp ?? graceMs) === undefined
+}
+
+/** Returns what happens to a run whose node crashes. A job with retries is safe to repeat. */
+export function getRecover(job: CronJob): NonNullable<CronJob['recover']> {
+  return job.recover ?? (getAttemptsMax(job) > 1 ? 'rerun' : 'mark-lost')
 }
 
 /** Returns the maximum number of attempts per run. Up to 0.6, a backoff was stored without one. */

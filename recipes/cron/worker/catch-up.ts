@@ -8,8 +8,7 @@
  *
  * - `skip`: the latest tick, if it is at most `graceMs` late.
  * - `one`: the latest tick, if it is at most `windowMs` late.
- * - `all`: the ticks that are at most `windowMs` late, oldest first, but only the latest
- *   `catchUpMax`.
+ * - `all`: the latest `catchUpMax` ticks, oldest first, if they are at most `windowMs` late.
  * - the default: as `all` for the ticks that are at most a minute late, or else as `one`.
  *
  * All other due ticks are missed, and never run.
@@ -66,9 +65,10 @@ export function checkMissedTicks(
 
 /** Returns how late a tick may run. By default, a job that runs only once has no limit. */
 function latenessMaxMs({ value }: IndexedJob): number {
-  const { catchUp, graceMs = DEFAULTS.graceMs, windowMs = DEFAULTS.windowMs, runAtMs } = value
+  const { catchUp, graceMs = DEFAULTS.graceMs, windowMs, runAtMs } = value
   if (catchUp === undefined && runAtMs !== undefined) return Number.POSITIVE_INFINITY
-  return catchUp === 'one' || catchUp === 'all' || hasDefaultCatchUp(value) ? windowMs : graceMs
+  if (catchUp === 'all') return windowMs ?? Number.POSITIVE_INFINITY
+  return catchUp === 'one' || hasDefaultCatchUp(value) ? (windowMs ?? DEFAULTS.windowMs) : graceMs
 }
 
 /** Returns the newest tick after `fromMs` whose start time, including jitter, has passed. */

@@ -15,7 +15,7 @@
 
 import { startsWhilePaused, waitsWhileRunning } from '../store/call-table.js'
 import type { DroppedTicks } from '../store/dropped-ticks.js'
-import { DEFAULTS } from '../store/job.js'
+import { DEFAULTS, getRecover } from '../store/job.js'
 import { computeCountedUpToMs, wasDueDuring } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
 import { listPeriods } from '../store/pause-record.js'
@@ -75,7 +75,8 @@ function listPausePeriods(pauses: LaneView['pauses']) {
 }
 
 function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
-  const { recover = DEFAULTS.recover, windowMs = DEFAULTS.windowMs } = view.job.value
+  const recover = getRecover(view.job.value)
+  const { windowMs = DEFAULTS.windowMs } = view.job.value
   for (const open of view.openRuns) {
     const { phase, run, attempt, losses, scheduledMs, node: _node, ...rest } = open.value
     if (view.markers.has(run)) continue

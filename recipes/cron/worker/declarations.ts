@@ -259,7 +259,7 @@ export class Declarations {
         .txn()
         .if(compare(key).modRevision('=', stored?.modRevision ?? 0))
         .then(
-          op.put(key, jobCodec.encode({ ...createJobRecord(job, wallMs, stored), declaration })),
+          op.put(key, jobCodec.encode(createJobRecord({ ...job, declaration }, wallMs, stored))),
         )
         .commit()
       // Either way the job has changed, and the index may have that already.

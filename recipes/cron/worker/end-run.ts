@@ -14,7 +14,7 @@ import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { markHidden } from '../../core/stored-secrets.js'
 import { isUnrecoverable } from '../../queue/errors.js'
 import { openRunCodec } from '../store/codecs.js'
-import { DEFAULTS, getAttemptsMax, type JobRecord } from '../store/job.js'
+import { DEFAULTS, getAttemptsMax, getRecover, type JobRecord } from '../store/job.js'
 import { createPauseRecord } from '../store/pause-record.js'
 import { isSharedLane } from '../store/placement.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
@@ -109,9 +109,9 @@ async function commitEnd(
 }
 
 /** Applies `recover: 'rerun'` to an attempt that an outage has made fail. */
-function createRerun({ recover }: JobRecord, run: Run, { endedMs }: RunRecord) {
+function createRerun(job: JobRecord, run: Run, { endedMs }: RunRecord) {
   const { attempt, losses } = run.open
-  if (recover !== 'rerun' || losses >= LOSSES_MAX || !run.isOutageFailure) return undefined
+  if (getRecover(job) !== 'rerun' || losses >= LOSSES_MAX || !run.isOutageFailure) return undefined
   return { ...toWaitingRun(run.open), attempt: attempt + 1, losses: losses + 1, dueMs: endedMs }
 }
 
@@ -126,7 +126,7 @@ export function willRunAgain({ index }: ClaimContext, run: Run): boolean | undef
   const record = index.findLane(open)?.openRuns.get(open.run)
   if (record?.value.isCancelled) return false
   const isRepeated = run.isLost
-    ? record !== undefined && stored.value.recover === 'rerun' && open.losses < LOSSES_MAX
+    ? record !== undefined && getRecover(stored.value) === 'rerun' && open.losses < LOSSES_MAX
     : isRepeatedAfterClose(job)
   const isTaken = isSharedLane(stored.value, index.placement.assign(stored.value), open.lane)
   return isRepeated && !isTaken ? undefined : isRepeated

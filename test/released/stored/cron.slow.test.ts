@@ -48,7 +48,7 @@ describeReleased('cron of the released version', () => {
   const waitForRuns = (cron: Cron, job: string, count: number) =>
     waitFor(`${count} runs of ${job}`, async () => (await cron.history(job)).length >= count)
 
-  test('jobs, pauses and history open whole, and the same puts change only the default of catchUp', async () => {
+  test('jobs, pauses and history open whole, and the same puts change only the defaults', async () => {
     const retry = { attemptsMax: 2, backoffMinMs: 1 }
     const jobs: CronJob[] = [
       { name: 'daily', schedule: ' 0  6 1 1 * ', timeZone: 'Europe/Berlin', data: { a: [1] } },
@@ -75,7 +75,7 @@ describeReleased('cron of the released version', () => {
     for (const job of jobs) {
       expect(await current.history(job.name)).toEqual(await old.history(job.name))
       expect(await current.next(job.name, 3)).toEqual(await old.next(job.name, 3))
-      expect(await current.put(job)).toBe(job.schedule !== undefined)
+      expect(await current.put(job)).toBe((job.schedule ?? job.attemptsMax) !== undefined)
     }
     expect(logged.join('\n')).toMatch(/Job 'abbreviated'.*Asia\/Dhaka.*Europe\/London/)
 

@@ -21,6 +21,10 @@ export async function listJobs(cron: Cron): Promise<JobInfo[]> {
     const retries = retry && { attemptsMax: retry.attempts, backoffMinMs: retry.minMs }
     const isStored = listed.sinceMs !== undefined
     const policy = isStored && hasDefaultCatchUp(rest) && ({ catchUp: 'skip' } as const)
-    return { ...info, job: { ...rest, ...policy, ...limit, ...retries } }
+    const job = { ...rest, ...policy, ...limit, ...retries }
+    // Up to 0.7, these were the defaults.
+    const window = job.catchUp === 'all' && { windowMs: 86_400_000 }
+    const recover = job.attemptsMax! > 1 && ({ recover: 'mark-lost' } as const)
+    return { ...info, job: { ...recover, ...window, ...job } }
   })
 }
