@@ -6,9 +6,10 @@ import {
   summarizeTicks,
   toDroppedTicks,
 } from '../cron/store/dropped-ticks.js'
+import { isSingle } from '../cron/store/job.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import type { LiveIndex } from '../cron/store/live-index.js'
-import { listPeriods, PERIODS_MAX } from '../cron/store/pause-record.js'
+import { listDroppingPeriods, PERIODS_MAX } from '../cron/store/pause-record.js'
 import { isOwed, isSharedLane } from '../cron/store/placement.js'
 import type { JobSummary } from './summaries.js'
 
@@ -72,11 +73,11 @@ export function listPausedTicks(index: LiveIndex, name: string, nowMs: number): 
   if (job.schedule === undefined) return []
   return index.pausesFor(name).flatMap((stored) => {
     if (stored === undefined) return []
-    const { paused, atMs, periods = [] } = stored.value
-    const ended = paused ? periods : listPeriods(stored.value)
+    const { paused, atMs } = stored.value
+    const ended = listDroppingPeriods(job, [stored])
     // The oldest period may be several merged ones, and one from 1970 has an unknown start.
     const exact = ended.slice(1 - PERIODS_MAX).filter(([fromMs]) => fromMs > 0)
-    return [...exact, ...(paused ? [[atMs, nowMs] as const] : [])].flatMap(
+    return [...exact, ...(paused && !isSingle(job) ? [[atMs, nowMs] as const] : [])].flatMap(
       ([fromMs, toMs]) =>
         summarizeTicks(ticks, Math.max(fromMs, job.sinceMs), toMs + 1, 'paused') ?? [],
     )

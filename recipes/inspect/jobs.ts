@@ -13,6 +13,7 @@ import { spellJob } from '../cron/store/job-names.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, parseJobKey, parseLaneName, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
+import { listDroppingPeriods } from '../cron/store/pause-record.js'
 import { listNodeRanges } from '../cron/store/read-group.js'
 import type { RunRecord } from '../cron/store/records.js'
 import { FAILURES, isRepairable, toRowId } from '../cron/store/rows.js'
@@ -327,13 +328,16 @@ function findOverdueTick(index: LiveIndex, name: string, info: JobInfo, nowMs: n
   const { sinceMs, jitterMs = 0, runsMax = Number.POSITIVE_INFINITY } = job.value
   if (info.paused || Object.values(info.counters).some(({ ticks }) => ticks >= runsMax))
     return undefined
-  // Ticks up to the end of the last pause are not owed.
-  const floorMs = Math.max(sinceMs, ...index.pausesFor(name).map((one) => one?.value.atMs ?? 0))
+  const pauses = index.pausesFor(name)
+  const floorMs = Math.max(sinceMs, ...listDroppingPeriods(job.value, pauses).map(([, ms]) => ms))
+  const resumedMs = Math.max(...pauses.map((one) => one?.value.atMs ?? 0))
   const handled = index
     .lanesOf(name)
     .flatMap(({ state }) => (state ? [computeCountedUpToMs({ job, state, floorMs })] : []))
   const tickMs = job.ticks.next(Math.max(floorMs, ...handled))
-  return tickMs !== undefined && tickMs + jitterMs + OVERDUE_MS < nowMs ? tickMs : undefined
+  return tickMs !== undefined && Math.max(tickMs + jitterMs, resumedMs) + OVERDUE_MS < nowMs
+    ? tickMs
+    : undefined
 }
 
 function isJobRecord(kv: KeyValue): boolean {

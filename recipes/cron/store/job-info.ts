@@ -72,8 +72,8 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
   let waiting = 0
   for (const { id, state, markers, openRuns } of index.lanesOf(name)) {
     if (state !== undefined) {
-      const { by: _by, dropped: _dropped, hasStarted: _hasStarted, ...counter } = state.value
-      counters[id.lane] = counter
+      const { ticks, skipped, missed } = state.value
+      counters[id.lane] = { lastMs: state.value.lastMs, ticks, skipped, missed }
       lastMs = Math.max(lastMs, computeCountedUpToMs({ job, state, floorMs: job.value.sinceMs }))
     }
     for (const { value } of openRuns.values()) if (value.phase === 'waiting') waiting++

@@ -8,7 +8,7 @@
  */
 
 import type { CronJob, JobRecord } from './job.js'
-import type { LaneState, PausePeriod } from './records.js'
+import type { LaneState } from './records.js'
 import type { StoredRecord } from './stored-record.js'
 import { createTicks } from './ticks.js'
 
@@ -87,16 +87,6 @@ export function computeCountedUpToMs({
   if (runAtMs !== undefined) return sinceMs
   // A tick that is part of both schedules must not run twice if clocks differ slightly.
   return lastMs > sinceMs + COUNTER_AHEAD_MS_MAX ? sinceMs : Math.max(lastMs, sinceMs)
-}
-
-/**
- * Whether a job with `runAtMs` came due during one of the pauses. A job that was put with a time in
- * the past came due when it was put.
- */
-export function wasDueDuring(job: JobRecord, periods: readonly PausePeriod[]): boolean {
-  const putMs = job.times?.atMs ?? 0
-  const dueMs = Math.max(job.runAtMs!, putMs)
-  return periods.some(([fromMs, toMs]) => putMs < toMs && fromMs < dueMs && dueMs <= toMs)
 }
 
 function isOlderThanSchedule(

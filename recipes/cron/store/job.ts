@@ -114,7 +114,7 @@ export interface CronJob<Data = unknown> {
    * `removeWhenDone`.
    *
    * With `skip`, ticks that were due before the active run began wait instead, if `catchUp` is `all`
-   * or the default. A run from `trigger` waits unless this option is set.
+   * or the default. A run from `trigger` or `after` waits unless this option is set.
    * The limits of `buffer-one`, `buffer-all` and `allow` skip only scheduled ticks, and no run from
    * `trigger` or `backfill`. A run is active until its end is stored, so an outage can make it
    * overlap later ticks.
@@ -124,8 +124,8 @@ export interface CronJob<Data = unknown> {
    * Which late ticks still run: `skip`, `one` or `all`. Default: all ticks that are at most a minute
    * late, or else the latest one, up to a day late.
    *
-   * `graceMs` alone means `skip`, and `windowMs` alone means `one`. Without this option, a job with
-   * `runAtMs` or `runInMs` runs however late it is.
+   * `graceMs` alone means `skip`, and `windowMs` alone means `one`. Without this option, a job for a
+   * single time runs however late it is.
    */
   readonly catchUp?: CatchUp | undefined
   /** How late a tick may run with `catchUp: 'skip'`, in milliseconds. Default: 60,000. */
@@ -256,6 +256,11 @@ export function withImpliedOptions(job: CronJob): CronJob {
     ...(hasOnlyWindow && { catchUp: 'one' }),
     ...(!Number.isFinite(getAttemptsMax(job)) && { attemptsMax: BACKOFF_ATTEMPTS }),
   }
+}
+
+/** Whether a job has only one tick. */
+export function isSingle({ runAtMs, schedule = '' }: CronJob): boolean {
+  return runAtMs !== undefined || /^\s*@at\s/i.test(schedule)
 }
 
 /** Whether a job has a schedule, and leaves its late ticks to the default of `catchUp`. */

@@ -117,15 +117,14 @@ describe.each([
     expect(sim.ticks('reminder')).toHaveLength(1)
   })
 
-  test('reports it as missed if it was due during one of many pauses', async () => {
+  test('runs it if it was due during one of many pauses', async () => {
     for (let i = 0; i < 12; i++) {
       await sim.settle(node.cron.pause(target))
       await sim.run(1_500)
       await sim.settle(node.cron.resume(target))
     }
-    const runner = await runNode()
-    expect(sim.ticks('reminder')).toEqual([])
-    expect(sim.eventsOf(runner, 'missed')).toMatchObject([{ job: 'reminder', count: 1 }])
+    await runNode()
+    expect(sim.ticks('reminder')).toHaveLength(1)
   })
 })
 

@@ -63,6 +63,8 @@ export interface StoredLaneState extends LaneState {
   readonly dropped?: DroppedSeries | undefined
   /** Set if a run has started although `ticks` was 0. */
   readonly hasStarted?: true
+  /** Latest scheduled time of a trigger or backfill that has started. Stored since 0.8. */
+  readonly requestedMs?: number
 }
 
 /** Why a run exists. */
@@ -121,7 +123,7 @@ export interface PauseRecord {
   readonly atMs: number
 }
 
-/** A pause that has ended. Ticks after its start and up to its end do not run. */
+/** A pause that has ended. It covers the ticks after its start and up to its end. */
 export type PausePeriod = readonly [fromMs: number, toMs: number]
 
 /** A pause record as stored. */
@@ -131,6 +133,8 @@ export interface StoredPause extends PauseRecord {
    * counts as having begun in 1970.
    */
   readonly periods?: readonly PausePeriod[]
+  /** The periods from this time on only delay the tick of `@at`. Up to 0.7, they dropped it. */
+  readonly delaysFromMs?: number | undefined
   /** Set if `pauseOnFailure` began the pause. */
   readonly isAfterFailure?: true
 }

@@ -15,7 +15,7 @@
  */
 
 import { type DroppedTicks, summarizeTicks } from '../store/dropped-ticks.js'
-import { DEFAULTS, hasDefaultCatchUp } from '../store/job.js'
+import { DEFAULTS, hasDefaultCatchUp, isSingle } from '../store/job.js'
 import type { IndexedJob } from '../store/live-index.js'
 import { computeStartMs, type Ticks } from '../store/ticks.js'
 
@@ -66,9 +66,10 @@ export function checkMissedTicks(
 /** Returns how late a tick may run. By default, a job that runs only once has no limit. */
 function latenessMaxMs({ value }: IndexedJob): number {
   const { catchUp, graceMs = DEFAULTS.graceMs, windowMs, runAtMs } = value
-  if (catchUp === undefined && runAtMs !== undefined) return Number.POSITIVE_INFINITY
+  const isDefault = runAtMs === undefined ? hasDefaultCatchUp(value) : catchUp === undefined
+  if (isDefault && isSingle(value)) return Number.POSITIVE_INFINITY
   if (catchUp === 'all') return windowMs ?? Number.POSITIVE_INFINITY
-  return catchUp === 'one' || hasDefaultCatchUp(value) ? (windowMs ?? DEFAULTS.windowMs) : graceMs
+  return catchUp === 'one' || isDefault ? (windowMs ?? DEFAULTS.windowMs) : graceMs
 }
 
 /** Returns the newest tick after `fromMs` whose start time, including jitter, has passed. */

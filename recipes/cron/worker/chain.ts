@@ -8,7 +8,7 @@
 
 import { compare, type Op, op } from '../../../client/index.js'
 import { openRunCodec } from '../store/codecs.js'
-import { DEFAULTS, type JobRecord } from '../store/job.js'
+import type { JobRecord } from '../store/job.js'
 import { noteNode } from '../store/placement.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
 import type { ClaimContext } from './claim-context.js'
@@ -35,7 +35,7 @@ export function createChainedRunOps(
         run: `${ended.run}-${ended.job}${ended.lane === '' ? '' : `@${ended.lane}`}`,
         scheduledMs: ended.scheduledMs,
         cause: 'chain',
-        overlap: value.overlap ?? DEFAULTS.overlap,
+        overlap: value.overlap ?? 'buffer-all',
         phase: 'waiting',
         dueMs: ended.endedMs,
         attempt: 1,

@@ -24,7 +24,7 @@ import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
-import { noteData } from '../store/records.js'
+import { isRequested, noteData } from '../store/records.js'
 import { createStandingOps, toMissed } from '../store/standing.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
@@ -138,6 +138,11 @@ function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string
   const isStart = step.kind === 'start'
   const dropped = isStart ? undefined : (series.at(-1) ?? open)
   const state = { by, ...step.state, dropped, ...(isStart && ticks === 0 && { hasStarted: true }) }
+  if (isStart && step.open!.cause !== 'tick')
+    state.requestedMs = Math.max(
+      state.requestedMs ?? 0,
+      isRequested(step.open!) ? step.open!.scheduledMs : 0,
+    )
   const kept = view.job.value.historyMax === 0 ? [] : series
   const missed = series.findLast(({ cause }) => cause === 'late')
   return [

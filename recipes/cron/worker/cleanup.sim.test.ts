@@ -106,7 +106,7 @@ describe('a job with removeWhenDone', () => {
 
   test('that was missed stays for historyAgeMs, so that it can be triggered', async () => {
     const a = await sim.startNode('a', { work: 0 })
-    await sim.put(a, JOB)
+    await sim.put(a, { ...JOB, catchUp: 'skip', graceMs: 100 })
     await sim.settle(a.cron.pause())
     await sim.run(2_000)
     await sim.settle(a.cron.resume())

@@ -15,16 +15,27 @@
 
 import { startsWhilePaused, waitsWhileRunning } from '../store/call-table.js'
 import type { DroppedTicks } from '../store/dropped-ticks.js'
-import { DEFAULTS, getRecover } from '../store/job.js'
-import { computeCountedUpToMs, wasDueDuring } from '../store/job-times.js'
+import { DEFAULTS, getRecover, isSingle } from '../store/job.js'
+import { computeCountedUpToMs } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
-import { listPeriods } from '../store/pause-record.js'
+import { listDroppingPeriods, listPeriods } from '../store/pause-record.js'
 import { isOwed } from '../store/placement.js'
-import type { OpenRunRecord, RunOutcome, StoredLaneState } from '../store/records.js'
+import {
+  isRequested,
+  type OpenRunRecord,
+  type PausePeriod,
+  type RunOutcome,
+  type StoredLaneState,
+} from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { computeStartMs, excludePeriods } from '../store/ticks.js'
 import { checkMissedTicks, type MissedTicks } from './catch-up.js'
-import { chooseActionWhileFull, chooseOverlapAction, getTickOverlap } from './overlap.js'
+import {
+  chooseActionWhileFull,
+  chooseOverlapAction,
+  getTickOverlap,
+  WAITING_MAX,
+} from './overlap.js'
 import type { Decision, EndedRun, LaneView, Step } from './step.js'
 
 type OpenRun = StoredRecord<OpenRunRecord>
@@ -63,15 +74,13 @@ export function findNextDueMs(view: LaneView): number {
     .reduce((earliest, { value }) => Math.min(earliest, value.dueMs), FOREVER)
   const counter = createCounter(view)
   if (paused || counter.ticks >= (job.value.runsMax ?? FOREVER)) return waitingMs
-  const tickMs = excludePeriods(job.ticks, listPausePeriods(pauses)).next(counter.lastMs)
+  const tickMs = excludePeriods(job.ticks, listDroppingPeriods(job.value, pauses)).next(
+    counter.lastMs,
+  )
   return Math.min(
     waitingMs,
     tickMs === undefined ? FOREVER : computeStartMs(job.value, job.ticks, tickMs),
   )
-}
-
-function listPausePeriods(pauses: LaneView['pauses']) {
-  return pauses.flatMap((pause) => (pause === undefined ? [] : listPeriods(pause.value)))
 }
 
 function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
@@ -140,6 +149,7 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
     .filter((open) => open.value.phase === 'waiting' && !isHeldByPause(view, open))
     .filter((open) => mayStart(view, open))
     .sort((a, b) => a.value.dueMs - b.value.dueMs || compareText(a.value.run, b.value.run))
+  let chained = 0
   for (const open of waiting) {
     const { dueMs, overlap, attempt, cause, scheduleSetMs } = open.value
     const isOutdated = scheduleSetMs !== undefined && scheduleSetMs !== view.job.value.times?.atMs
@@ -150,7 +160,9 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
     if (overlap === 'terminate-other')
       return createStartStep(view, open.value, { replaces: open, ends: toTerminatedRuns(view) })
     const isRequired = attempt > 1 || waitsWhileRunning(cause)
-    if (overlap === 'skip' && !isRequired) return createDropStep(view, open, 'overlap')
+    const isLimited = cause === 'chain' && view.job.value.overlap === undefined
+    const isSkipped = overlap === 'skip' || (isLimited && ++chained > WAITING_MAX)
+    if (isSkipped && !isRequired) return createDropStep(view, open, 'overlap')
   }
   return FOREVER
 }
@@ -192,21 +204,34 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
   }
 }
 
-/** Same as {@link checkMissedTicks}, but ticks that were due during a pause do not run. */
-function findDueTicks(
-  { job, pauses }: LaneView,
-  fromMs: number,
-  wallMs: number,
-): MissedTicks | number {
-  const periods = listPausePeriods(pauses)
-  const { runAtMs } = job.value
-  if (periods.length === 0) return checkMissedTicks(job, fromMs, wallMs)
-  if (runAtMs === undefined)
-    return checkMissedTicks({ ...job, ticks: excludePeriods(job.ticks, periods) }, fromMs, wallMs)
+/** Same as {@link checkMissedTicks}, but applies the pauses that have ended. */
+function findDueTicks(view: LaneView, fromMs: number, wallMs: number): MissedTicks | number {
+  const { job, pauses } = view
+  if (!pauses.some(Boolean)) return checkMissedTicks(job, fromMs, wallMs)
+  const periods = listDroppingPeriods(job.value, pauses)
+  const ticks = job.value.runAtMs === undefined ? excludePeriods(job.ticks, periods) : job.ticks
+  const singleMs = isSingle(job.value) ? ticks.next(fromMs) : undefined
+  if (singleMs === undefined || !isDroppedByPause(view, singleMs, periods))
+    return checkMissedTicks({ ...job, ticks }, fromMs, wallMs)
   // No later tick makes up for this one, so it is reported.
-  if (job.ticks.next(fromMs) !== undefined && wasDueDuring(job.value, periods))
-    return { tickMs: undefined, upToMs: runAtMs, missed: 1, dropped: toDrop(runAtMs, 'paused') }
-  return checkMissedTicks(job, fromMs, wallMs)
+  return { tickMs: undefined, upToMs: singleMs, missed: 1, dropped: toDrop(singleMs, 'paused') }
+}
+
+/** A single time that came due in a pause runs after it, unless it has been triggered since. */
+function isDroppedByPause(view: LaneView, singleMs: number, dropping: PausePeriod[]): boolean {
+  // A job that was put with a time in the past came due when it was put.
+  const putMs = view.job.value.times?.atMs ?? 0
+  const dueMs = Math.max(singleMs, putMs)
+  const covers = ([fromMs, toMs]: PausePeriod) => putMs < toMs && fromMs < dueMs && dueMs <= toMs
+  const pause = view.pauses.find((one) => one && listPeriods(one.value).some(covers))
+  if (pause === undefined) return false
+  if (dropping.some(covers)) return true
+  if (view.openRuns.some(({ value }) => isRequested(value) && value.scheduledMs >= dueMs))
+    return true
+  const { hasStarted, requestedMs } = view.state?.value ?? {}
+  if (requestedMs !== undefined) return requestedMs >= dueMs
+  // A node of 0.7 has not stored the time of the trigger.
+  return hasStarted === true && view.state!.modRevision > pause.createRevision
 }
 
 /** The counter shows that a run has started, and the step changes it, so only one node starts this. */

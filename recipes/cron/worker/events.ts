@@ -37,7 +37,7 @@ export interface CronEvents {
    * Reports ticks, triggers and chained runs.
    */
   readonly skipped: { readonly job: string; readonly lane: string; readonly scheduledMs: number }
-  /** This node found ticks that no node ran in time, or a single tick that was due in a pause. */
+  /** This node found ticks that no node ran in time, or a single tick that a pause has dropped. */
   readonly missed: {
     readonly job: string
     readonly lane: string

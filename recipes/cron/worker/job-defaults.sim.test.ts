@@ -35,9 +35,19 @@ describe('a tick that is two minutes late', () => {
     expect(await countRuns(options)).toBe(count)
   })
 
-  test('does not run if it came due during a pause', async () => {
-    expect(await countRuns({}, true)).toBe(0)
+  test('runs after a pause, if it is the only one', async () => {
+    expect(await countRuns({}, true)).toBe(1)
   })
+})
+
+test('up to 100 runs from `after` wait for an earlier run', async () => {
+  const node = await sim.startNode('a', { load: 0, index: 60_000 })
+  await sim.put(node, { name: 'load' })
+  await sim.put(node, { name: 'index', after: { job: 'load' } })
+  await sim.settle(Promise.all(Array.from({ length: 103 }, () => node.cron.trigger('load'))))
+  await sim.run(2_000)
+  expect((await sim.settle(node.cron.jobs()))[0]!.waiting).toBe(100)
+  expect(sim.eventsOf(node, 'skipped')).toHaveLength(2)
 })
 
 describe('triggers during a run', () => {

@@ -5,7 +5,7 @@ import type { JobSuccess } from '../../../client/internal.js'
 import { Slices } from '../../core/slices.js'
 import { DEFAULTS } from '../store/job.js'
 import type { IndexedJob } from '../store/live-index.js'
-import { listPeriods } from '../store/pause-record.js'
+import { listDroppingPeriods } from '../store/pause-record.js'
 import { findStanding, listStandingReads, type Standing } from '../store/standing.js'
 import { excludePeriods } from '../store/ticks.js'
 import type { ClaimContext } from './claim-context.js'
@@ -68,11 +68,11 @@ function findLatestUnknownSuccessMs(
 /** Returns the time since the first tick that no success has followed. */
 function measureOverdueMs({ client, index }: ClaimContext, job: IndexedJob, successMs: number) {
   const { name, sinceMs, runsMax } = job.value
-  const pauses = index.pausesFor(name).flatMap((pause) => pause?.value ?? [])
+  const pauses = index.pausesFor(name)
   const isOver = index.lanesOf(name).some(({ state }) => runsMax! <= (state?.value.ticks ?? 0))
-  if (isOver || pauses.some(({ paused }) => paused)) return 0
+  if (isOver || pauses.some((pause) => pause?.value.paused)) return 0
   const nowMs = client.clock.wall()
   const afterMs = Math.max(sinceMs, successMs)
-  const tickMs = excludePeriods(job.ticks, pauses.flatMap(listPeriods)).next(afterMs)
+  const tickMs = excludePeriods(job.ticks, listDroppingPeriods(job.value, pauses)).next(afterMs)
   return Math.max(0, nowMs - (tickMs ?? nowMs))
 }

@@ -5,7 +5,13 @@
  * crashes, the run counts as active for at most the lease's TTL.
  */
 
-import { DEFAULTS, hasDefaultCatchUp, type JobRecord, type OverlapOption } from '../store/job.js'
+import {
+  DEFAULTS,
+  hasDefaultCatchUp,
+  isSingle,
+  type JobRecord,
+  type OverlapOption,
+} from '../store/job.js'
 import type { LaneView } from './step.js'
 
 /**
@@ -22,11 +28,11 @@ export type OverlapAction = 'start' | 'terminate' | 'buffer' | 'replace' | 'skip
 
 /** Upper bounds on active and waiting runs of a lane. */
 const RUNNING_MAX = 100
-const WAITING_MAX = 100
+export const WAITING_MAX = 100
 
 /** Returns the policy for the ticks of a job. By default, a job's only tick is never skipped. */
-export function getTickOverlap({ overlap, runAtMs }: JobRecord): OverlapOption {
-  return overlap ?? (runAtMs === undefined ? DEFAULTS.overlap : 'buffer-all')
+export function getTickOverlap(job: JobRecord): OverlapOption {
+  return job.overlap ?? (isSingle(job) ? 'buffer-all' : DEFAULTS.overlap)
 }
 
 /**

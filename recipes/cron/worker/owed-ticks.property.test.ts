@@ -110,7 +110,7 @@ class Model {
     this.#times = times
     if (times.runAtMs !== undefined) {
       if (times.runAtMs === before.runAtMs) return
-      this.#due = times.runAtMs <= wallMs && !this.#isPaused ? [times.runAtMs] : []
+      this.#due = times.runAtMs <= wallMs ? [times.runAtMs] : []
     } else {
       let isSame = times.schedule === before.schedule
       for (let ms = this.#changedMs + 500; ms <= wallMs && isSame; ms += 1_000)
@@ -126,7 +126,8 @@ class Model {
   }
 
   tick(ms: number): void {
-    if (isTick(this.#times, ms) && !this.#isPaused) this.#due.push(ms)
+    const isDropped = this.#isPaused && this.#times.runAtMs === undefined
+    if (isTick(this.#times, ms) && !isDropped) this.#due.push(ms)
   }
 
   work(): void {

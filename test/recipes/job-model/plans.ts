@@ -17,6 +17,7 @@ const WEIGHTS = {
   crash: 1,
   start: 4,
   downtime: 1,
+  follow: 2,
 }
 
 /** A schedule, or the number of hours to a single time. */
@@ -49,6 +50,7 @@ export interface Plan {
 
 const when = fc.constantFrom<When>(
   ...['0 * * * *', '0 * * * *', '0 */2 * * *', '0 */3 * * *', '@manually'],
+  ...[1, 2],
 )
 
 const options = fc.record<Settings['options']>({

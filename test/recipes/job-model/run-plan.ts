@@ -108,6 +108,11 @@ class World {
         const run = await sim.settle(cron.trigger('job'))
         return model.request('trigger', [Number.parseInt(run, 10)])
       }
+      case 'follow': {
+        if (instance === undefined || this.#settings.form !== 'put') return
+        const run = await sim.settle(cron.trigger('source'))
+        return model.request('chain', [Number.parseInt(run, 10)])
+      }
       case 'backfill': {
         // Long ago, so that a time belongs to one backfill and its repairs.
         const toMs = this.#hourMs - 1_000 * HOUR_MS * ++this.#backfills
