@@ -107,8 +107,8 @@ export interface CronJob<Data = unknown> {
   /** Tags that a node must have to run the job. */
   readonly tags?: NodeTags | undefined
   /**
-   * What happens to a tick while an earlier run is active. Default: `skip`, but a job for a single
-   * time waits.
+   * What happens to a tick while an earlier run is active. Default: a repeating tick is skipped
+   * behind an earlier tick, and otherwise waits.
    *
    * A handler can therefore put its own job again: with a new `runAtMs`, or with `runInMs` and
    * `removeWhenDone`.

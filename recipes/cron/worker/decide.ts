@@ -5,7 +5,7 @@
  * 1. An active run has a marker, a key with the lease of its node. If the marker is gone, the node
  *    was lost, and the run is recorded as lost or started again.
  * 2. Waiting runs that are due start, oldest first: buffered ticks, retries, triggers and chained
- *    runs. Their overlap policy applies.
+ *    runs. Their overlap policy applies. Without the option `overlap`, ticks go first.
  * 3. Due ticks (catch-up.ts) run, wait or are skipped (overlap.ts).
  * 4. A job that asks for a first run starts, if it has never run.
  *
@@ -33,7 +33,7 @@ import { checkMissedTicks, type MissedTicks } from './catch-up.js'
 import {
   chooseActionWhileFull,
   chooseOverlapAction,
-  getTickOverlap,
+  isWaitingTick,
   WAITING_MAX,
 } from './overlap.js'
 import type { Decision, EndedRun, LaneView, Step } from './step.js'
@@ -145,10 +145,15 @@ function findCleanUpStep(view: LaneView, wallMs: number): Decision {
 
 function findWaitingStep(view: LaneView, wallMs: number): Decision {
   const isFree = view.markers.size === 0
+  const rank = ({ value }: OpenRun) =>
+    Number(view.job.value.overlap !== undefined || !isWaitingTick(value))
   const waiting = view.openRuns
     .filter((open) => open.value.phase === 'waiting' && !isHeldByPause(view, open))
     .filter((open) => mayStart(view, open))
-    .sort((a, b) => a.value.dueMs - b.value.dueMs || compareText(a.value.run, b.value.run))
+    .sort(
+      (a, b) =>
+        rank(a) - rank(b) || a.value.dueMs - b.value.dueMs || compareText(a.value.run, b.value.run),
+    )
   let chained = 0
   for (const open of waiting) {
     const { dueMs, overlap, attempt, cause, scheduleSetMs } = open.value
@@ -261,7 +266,7 @@ function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunR
     run: isTaken ? `${name}-${job.modRevision.toString(16)}` : name,
     scheduledMs: tickMs,
     cause: 'tick',
-    overlap: getTickOverlap(job.value),
+    overlap: job.value.overlap ?? 'buffer-all',
     phase: 'waiting',
     dueMs: wallMs,
     attempt: 1,

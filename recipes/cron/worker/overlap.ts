@@ -12,6 +12,7 @@ import {
   type JobRecord,
   type OverlapOption,
 } from '../store/job.js'
+import type { OpenRunRecord } from '../store/records.js'
 import type { LaneView } from './step.js'
 
 /**
@@ -31,7 +32,7 @@ const RUNNING_MAX = 100
 export const WAITING_MAX = 100
 
 /** Returns the policy for the ticks of a job. By default, a job's only tick is never skipped. */
-export function getTickOverlap(job: JobRecord): OverlapOption {
+function getTickOverlap(job: JobRecord): OverlapOption {
   return job.overlap ?? (isSingle(job) ? 'buffer-all' : DEFAULTS.overlap)
 }
 
@@ -40,9 +41,7 @@ export function getTickOverlap(job: JobRecord): OverlapOption {
  * waits. For later ones, it counts as an active run.
  */
 export function chooseActionWhileFull({ job, openRuns }: LaneView): OverlapAction {
-  const waiting = openRuns.filter(
-    ({ value }) => value.phase === 'waiting' && value.cause === 'tick' && value.attempt === 1,
-  ).length
+  const waiting = openRuns.filter(({ value }) => isWaitingTick(value)).length
   if (waiting === 0) return 'buffer'
   const overlap = getTickOverlap(job.value)
   if (overlap === 'cancel-other' || overlap === 'terminate-other') return 'replace'
@@ -53,7 +52,6 @@ export function chooseActionWhileFull({ job, openRuns }: LaneView): OverlapActio
 
 /** Returns what to do with a tick in a lane that has an active run. */
 export function chooseOverlapAction(view: LaneView, tickMs: number): OverlapAction {
-  const runsSeveral = view.job.value.catchUp === 'all' || hasDefaultCatchUp(view.job.value)
   const waiting = view.openRuns.filter(({ value }) => value.phase === 'waiting').length
   switch (getTickOverlap(view.job.value)) {
     case 'allow':
@@ -61,17 +59,33 @@ export function chooseOverlapAction(view: LaneView, tickMs: number): OverlapActi
     case 'buffer-one':
       return waiting === 0 ? 'buffer' : 'skip'
     case 'buffer-all':
-      return waiting < WAITING_MAX ? 'buffer' : 'skip'
+      return waiting < WAITING_MAX || view.job.value.overlap === undefined ? 'buffer' : 'skip'
     case 'cancel-other':
       return 'replace'
     case 'terminate-other':
       return 'terminate'
-    default:
+    default: {
+      const startsMs = listObstacles(view)
+      if (startsMs.length === 0) return 'buffer'
       // Late ticks that were due before the active run started run after it, one at a time.
-      return runsSeveral && tickMs <= findLatestStartMs(view) ? 'later' : 'skip'
+      const runsSeveral = view.job.value.catchUp === 'all' || hasDefaultCatchUp(view.job.value)
+      return runsSeveral && tickMs <= Math.max(...startsMs) ? 'later' : 'skip'
+    }
   }
 }
 
-function findLatestStartMs({ markers }: LaneView): number {
-  return Math.max(...[...markers.values()].map(({ value }) => value.startedMs))
+/** Whether a run is a tick that waits for its first attempt. */
+export function isWaitingTick({ phase, cause, attempt }: OpenRunRecord): boolean {
+  return phase === 'waiting' && cause === 'tick' && attempt === 1
+}
+
+/** Returns when the runs began that make a tick be skipped. By default, only earlier ticks do. */
+function listObstacles({ job, markers, openRuns }: LaneView): number[] {
+  const runs = job.value.overlap === undefined ? openRuns.map(({ value }) => value) : []
+  const others = new Set(runs.filter(({ cause }) => cause !== 'tick').map(({ run }) => run))
+  const active = [...markers].filter(([run]) => !others.has(run))
+  return [
+    ...active.map(([, { value }]) => value.startedMs),
+    ...runs.filter(isWaitingTick).map(({ dueMs }) => dueMs),
+  ]
 }

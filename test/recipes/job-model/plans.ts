@@ -56,6 +56,7 @@ const when = fc.constantFrom<When>(
 const options = fc.record<Settings['options']>({
   overlap: fc.constantFrom(
     ...(['skip', 'buffer-one', 'buffer-all', 'allow', 'terminate-other'] as const),
+    ...Array<undefined>(5),
   ),
   catchUp: fc.constantFrom(undefined, undefined, 'skip', 'one', 'all', 'all'),
   catchUpMax: fc.constantFrom(undefined, undefined, 2),
