@@ -92,10 +92,14 @@ export const actions = {
   /** The name of the run keeps one that started during the question from being cancelled. */
   async cancelRun(context: Context, params: Params) {
     const { cron, job, name } = await openJob(context, params)
-    const count = await cron.cancel(job, { ...context.request, run: params.findText('run') })
+    const count = await cron.cancel(job, { ...context.request, run: params.text('run') })
     if (count > 0) return `Cancelled ${countOf(count, 'run')} of '${name}'.`
     throw new ConclaveError('conflict', `Nothing was cancelled: the run of '${name}' has ended.`)
   },
+
+  cancelRetries: (context: Context, params: Params) => cancelKind(context, params, 'retries'),
+
+  stopBackfills: (context: Context, params: Params) => cancelKind(context, params, 'backfills'),
 
   async backfillJob(context: Context, params: Params) {
     const [fromMs, toMs] = [params.integer('fromMs'), params.integer('toMs')]
@@ -141,6 +145,13 @@ export const actions = {
     await cron.resume(toPauseOptions(context, params))
     return `Resumed the group '${cron.group}'.`
   },
+}
+
+async function cancelKind(context: Context, params: Params, kind: 'retries' | 'backfills') {
+  const { cron, job, name } = await openJob(context, params)
+  const count = await cron.cancelKind(job, kind, context.request)
+  if (count > 0) return `Cancelled ${countOf(count, 'run')} of '${name}'.`
+  throw new ConclaveError('conflict', `Nothing was cancelled: the ${kind} of '${name}' have ended.`)
 }
 
 function readJobs({ client, prefix, read }: Context): JobReader {

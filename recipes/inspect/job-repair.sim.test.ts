@@ -61,18 +61,37 @@ test('a rerun has the data of its trigger, and is refused if the history lacks t
   expect((await sim.failure(rerun(run))).code).toBe('failed-precondition')
 })
 
-test('cancel drops the waiting runs of a backfill, and keeps a waiting trigger', async () => {
+test('the backfills of a job can be stopped without its other runs, and share a row', async () => {
   const a = await sim.startNode('a', { work: 1_000 })
   await sim.put(a, { name: 'work', schedule: '0 0 1 1 *' })
   await sim.settle(a.cron.backfill('work', Date.UTC(1971, 0), Date.UTC(2024, 0)))
   await sim.run(100)
   await sim.settle(a.cron.trigger('work'))
-  expect(await sim.settle(a.cron.cancel('work'))).toBe(53)
+  expect(await sim.settle(a.cron.cancelKind('work', 'retries', {}))).toBe(0)
+  expect(await sim.settle(a.cron.cancelKind('work', 'backfills', {}))).toBe(53)
   await sim.run(5_000)
-  const runs = await sim.settle(a.cron.history('work'))
-  expect(runs.map(({ cause, outcome }) => `${cause} ${outcome}`)).toEqual([
-    'trigger success',
-    'backfill cancelled',
+  expect(await sim.settle(new Inspector(a.worker.client).runs('work'))).toMatchObject({
+    items: [{ cause: 'trigger', outcome: 'success' }, { outcome: 'cancelled' }],
+    dropped: [{ cause: 'cancelled', count: 52 }],
+  })
+})
+
+test('the row of cancelled runs leaves out those that have started during the call', async () => {
+  const [a, b] = [await sim.startNode('a', { work: 1_000 }), sim.createNode('b')]
+  await sim.put(a, { name: 'work' })
+  for (let i = 0; i < 5; i++) await sim.settle(a.cron.trigger('work'))
+  const held = b.worker.injectFault(
+    'Txn',
+    'held',
+    (txn) => 'compare' in txn && `${txn.compare}` !== '',
+  )
+  const cancelled = b.cron.cancel('work')
+  const send = await sim.settle(held)
+  await sim.run(2_500)
+  await sim.settle(send())
+  expect(await sim.settle(cancelled)).toBe(3)
+  expect((await sim.settle(new Inspector(b.worker.client).runs('work'))).dropped).toMatchObject([
+    { count: 2 },
   ])
 })
 

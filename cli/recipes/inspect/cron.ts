@@ -128,12 +128,10 @@ export async function rerun(inspection: Inspection): Promise<void> {
   inspection.report({ name, runs }, text, ...(await warnIfIdle(inspection, given)))
 }
 
-/** Cancels the runs of a job that have started, and its backfills. */
+/** Cancels every run of a job. */
 export async function cancel(inspection: Inspection): Promise<void> {
   const { cron, job, name } = await inspection.inspector.openJob(inspection.getName('job'))
-  await inspection.confirm(
-    `Cancel the runs of '${name}' that are active, wait for a retry or belong to a backfill?`,
-  )
+  await inspection.confirm(`Cancel all active and waiting runs of '${name}'?`)
   const runs = await cron.cancel(job)
   if (runs === 0) throw new CliError(ExitCode.ERROR, `the job '${name}' has no run to cancel`)
   const text = `Cancelled ${countOf(runs, 'run')} of '${name}'. A run ends when its handler has returned.`

@@ -5,7 +5,7 @@
  * so that the next step can extend it without a read. Series are pruned with the runs before them.
  */
 
-/** Each cause, whether its ticks count as missed or skipped, and its words for people. */
+/** Each cause, the outcome of its ticks, and its words for people. */
 export const DROP_CAUSES = {
   late: {
     outcome: 'missed',
@@ -32,6 +32,11 @@ export const DROP_CAUSES = {
     reason: 'the schedule changed while it waited',
     remedy: "To keep such a tick, set overlap: 'buffer-one'.",
   },
+  cancelled: {
+    outcome: 'cancelled',
+    reason: 'it was cancelled while it waited',
+    remedy: 'Trigger the job, or use backfill.',
+  },
 } as const
 
 /** Consecutive ticks or requested runs of a job that did not start, for one cause. */
@@ -42,8 +47,9 @@ export interface DroppedTicks {
    * - `overlap`: an earlier run had not ended; see the option `overlap`.
    * - `replaced`: a later tick replaced them while they waited.
    * - `rescheduled`: the schedule changed while they waited.
+   * - `cancelled`: `Cron.cancel` has stopped them while they waited.
    */
-  readonly cause: 'late' | 'paused' | 'overlap' | 'replaced' | 'rescheduled'
+  readonly cause: 'late' | 'paused' | 'overlap' | 'replaced' | 'rescheduled' | 'cancelled'
   /** Scheduled times of the first and the last of them, in milliseconds since 1970. */
   readonly fromMs: number
   readonly toMs: number

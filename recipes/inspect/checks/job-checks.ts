@@ -121,7 +121,7 @@ function checkHanging(
     detail: `Its run on ${run.node} has made it skip ${countOf(dropped.count, 'tick')}.${usual}`,
     remedy: run.isCancelled
       ? 'It has been cancelled, and has not stopped. Restart that instance, and make the handler return when its signal aborts.'
-      : "If it hangs, run 'conclave cron cancel <job>', or restart that instance. Give the job a handlerTimeoutMs.",
+      : "If it hangs, stop all its runs with 'conclave cron cancel <job>', or restart that instance. Give the job a handlerTimeoutMs.",
   }
 }
 
@@ -132,7 +132,7 @@ function checkRetries({ retrying }: JobSummary): Verdict | false {
     problem: 'retrying',
     detail: `A run has failed ${retrying.failures} times: ${retrying.error}`,
     remedy:
-      "Fix the cause. 'conclave cron cancel <job>' ends the retries, and attemptsMax limits them.",
+      "Fix the cause. 'conclave cron cancel <job>' ends all its runs, and attemptsMax limits them.",
   }
 }
 

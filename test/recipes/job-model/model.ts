@@ -10,7 +10,7 @@ export interface Run {
   losses: number
   /** Waiting runs start in this order. */
   dueMs: number
-  hasStarted?: boolean
+  startedMs?: number
   isCancelled?: boolean
   /** Set if a pause has begun since the request. */
   isHeld?: boolean
@@ -43,7 +43,6 @@ export class Model {
   /** The runs whose instance was killed. */
   #orphans: Run[] = []
   #ticksRun = 0
-  #lastStartMs = 0
   #isDueInPause = false
   #isTriggered = false
   /** The times that have succeeded since they last failed or were dropped. */
@@ -91,6 +90,16 @@ export class Model {
   pause(): void {
     this.isPaused = true
     for (const run of [...this.active, ...this.waiting, ...this.#orphans]) run.isHeld = true
+  }
+
+  /** Returns the number of cancelled runs. */
+  cancel(): number {
+    const all = [...this.active, ...this.waiting, ...this.#orphans]
+    const unstarted = this.waiting.filter(({ attempt }) => attempt === 1)
+    this.#drop('cancelled', unstarted.length)
+    this.waiting = this.waiting.filter((run) => !unstarted.includes(run))
+    for (const run of all) run.isCancelled = true
+    return all.length
   }
 
   /** Ends the oldest active run. @param retryAtMs when its next attempt is due, if it has one. */
@@ -170,12 +179,11 @@ export class Model {
       if (this.isPaused && (!isRequested || (run.attempt > 1 && run.isHeld))) continue
       if (run.dueMs > this.nowMs) continue
       const policy = run.cause === 'backfill' ? undefined : overlap
-      if (run.cause === 'tick' && !run.hasStarted && !this.#isTick(run.scheduledMs))
+      if (run.cause === 'tick' && !run.startedMs && !this.#isTick(run.scheduledMs))
         this.#drop('rescheduled', 1)
       else if (this.active.length === 0 || policy === 'allow' || policy === 'terminate-other')
         this.#start(run)
-      else if (policy === 'skip' && !run.hasStarted && run.cause !== 'tick')
-        this.#drop('overlap', 1)
+      else if (policy === 'skip' && !run.startedMs && run.cause !== 'tick') this.#drop('overlap', 1)
       else continue
       this.waiting = this.waiting.filter((one) => one !== run)
       return true
@@ -197,7 +205,11 @@ export class Model {
     const policy = overlap ?? (isSingle || !isBehindTick ? 'buffer-all' : 'skip')
     const isFree = this.active.length === 0 || policy === 'allow' || policy === 'terminate-other'
     // A late tick waits for a run that has begun after it was due.
-    const sinceMs = Math.max(this.#lastStartMs, (!overlap && waitingTick?.dueMs) || 0)
+    const obstacles = this.active.filter(({ cause }) => overlap || cause === 'tick')
+    const sinceMs = Math.max(
+      ...obstacles.map((run) => run.startedMs!),
+      (!overlap && waitingTick?.dueMs) || 0,
+    )
     const runsSeveral = catchUp === 'all' || (!catchUp && !isSingle)
     if (!isFree && policy === 'skip' && runsSeveral && ms !== undefined && ms <= sinceMs)
       return false
@@ -244,8 +256,7 @@ export class Model {
   #start(run: Run): void {
     if (this.#options.overlap === 'terminate-other' && run.cause !== 'backfill')
       for (const other of this.active.splice(0)) this.#record(other, 'terminated')
-    run.hasStarted = true
-    this.#lastStartMs = this.nowMs
+    run.startedMs = this.nowMs
     this.active.push(run)
     this.calls.push(`${run.scheduledMs} #${run.attempt}`)
   }

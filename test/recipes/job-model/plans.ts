@@ -18,6 +18,7 @@ const WEIGHTS = {
   start: 4,
   downtime: 1,
   follow: 2,
+  cancel: 1,
 }
 
 /** A schedule, or the number of hours to a single time. */

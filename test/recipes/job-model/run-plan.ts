@@ -125,6 +125,8 @@ class World {
       case 'resume':
         model.isPaused = false
         return sim.settle(cron.resume({ job: 'job' }))
+      case 'cancel':
+        return expect(await sim.settle(cron.cancel('job'))).toBe(model.cancel())
       case 'start':
         return instance ?? this.#start()
       case 'downtime':

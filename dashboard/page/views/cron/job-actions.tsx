@@ -90,21 +90,25 @@ export function RerunAction({ name, row }: { name: string; row: Row }) {
   )
 }
 
-/** Cancels one run or, without `run`, all that have started and all backfills. */
-export function CancelAction({ name, run, label }: { name: string; run?: string; label: string }) {
+const CANCELS = {
+  cancelRun: ['Cancel run', 'the run', 'If it belongs to a backfill, that stops too.'],
+  cancelRetries: ['Cancel retries', 'the retries', 'Other runs go on.'],
+  stopBackfills: ['Stop backfill', 'the backfills and repairs', 'Other runs go on.'],
+} as const
+
+/** Cancels only what its label names. `conclave cron cancel` would stop all runs of the job. */
+export function CancelAction(props: { name: string; run?: string; action: keyof typeof CANCELS }) {
+  const { name, run, action } = props
+  const [label, what, note] = CANCELS[action]
   return (
     <Action
       label={label}
-      action="cancelRun"
+      action={action}
       params={{ name, run }}
-      question={`Cancel the ${run ? 'run' : 'active runs and backfills'} of '${name}'?`}
-      command={{ words: ['cron', 'cancel'], names: [name] }}
+      question={`Cancel ${what} of '${name}'?`}
       isDestructive
     >
-      <p>
-        The signal of an active run aborts, and it is not retried. The waiting runs of a backfill
-        are dropped. Triggers and later ticks run as usual.
-      </p>
+      <p>The signal of an active run aborts, and it is not retried. {note}</p>
     </Action>
   )
 }

@@ -76,7 +76,7 @@ function Notices({ job }: { job: Job }) {
             <p>
               A run is being retried: <Name text={retrying.error} />
             </p>
-            <CancelAction name={job.name} label="Cancel retries" />
+            <CancelAction name={job.name} action="cancelRetries" />
           </div>
         </Callout>
       )}
@@ -84,7 +84,7 @@ function Notices({ job }: { job: Job }) {
         <Callout tone="warn">
           <div class="row">
             <p>A backfill has {countOf(backfilling, 'waiting run')}.</p>
-            <CancelAction name={job.name} label="Stop backfill" />
+            <CancelAction name={job.name} action="stopBackfills" />
           </div>
         </Callout>
       )}

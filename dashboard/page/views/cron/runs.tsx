@@ -90,7 +90,7 @@ function RunTable({ name, rows, nowMs }: { name: string; rows: Row[]; nowMs: num
         _Actions: (row) =>
           'outcome' in row || 'fromMs' in row
             ? isRepairable(row) && !row.isRepaired && <RerunAction name={name} row={row} />
-            : !row.isCancelled && <CancelAction name={name} run={row.run} label="Cancel run" />,
+            : !row.isCancelled && <CancelAction name={name} run={row.run} action="cancelRun" />,
       }}
     />
   )
