@@ -279,6 +279,21 @@ describe('unschedule', () => {
   })
 })
 
+test.each([[['flow', 7]], [['a,b', 'c/d']], [['50%2C', 1]], ['a,b'], ['a%2Fb']])(
+  'the name that is shown for %j leads back to that job on every instance',
+  async (name) => {
+    const [a, b] = ['a', 'b'].map((one) => sim.createInstance(one).app)
+    const cron = await sim.settle(a!.schedule(name, YEARLY, never))
+    const shown = (await sim.settle(cron.jobs()))[0]!.job.name
+    expect((await sim.failure(a!.schedule(shown, YEARLY, never))).code).toBe('already-exists')
+    for (const app of [a!, b!]) await sim.settle(app.reschedule(shown, '@daily', never))
+    await sim.settle(cron.pause({ job: shown }).then(() => cron.resume({ job: shown })))
+    expect(await listJobs()).toMatchObject([{ job: { name: shown, schedule: '@daily' } }])
+    const removed = await sim.settle(Promise.all([a!.unschedule(shown), b!.unschedule(name)]))
+    expect([removed, await listJobs()]).toEqual([[true, true], []])
+  },
+)
+
 describe('cancel', () => {
   /** Starts a run with attempts left, and returns the `Cron` of another process. */
   async function startRun(work: (run: RunContext) => unknown) {

@@ -40,12 +40,23 @@ export async function findSegment(
   options: RequestOptions,
 ): Promise<string> {
   const fallback = toSegment(name)
-  for (const segment of typeof name === 'string' ? listSegments(name) : []) {
-    if (segment === fallback && !name.includes(',')) break
+  if (typeof name !== 'string' || listSegments(name).every((one) => one === fallback))
+    return fallback
+  return (await findStoredSegment(client, keys, name, options)) ?? fallback
+}
+
+/** Returns the segment of the stored job that is shown with this name. */
+export async function findStoredSegment(
+  client: Keyspace,
+  keys: CronKeys,
+  name: string,
+  options: RequestOptions,
+): Promise<string | undefined> {
+  for (const segment of new Set([...listSegments(name), toSegment(name)])) {
     const kv = await client.kv.get(keys.job(segment), pickRequestOptions(options))
     if (kv !== null && spellJob(kv.decode(jobCodec)) === name) return segment
   }
-  return fallback
+  return undefined
 }
 
 /** Returns a job with the segments for its name and for `after`, and with their spelling if that differs. */
