@@ -171,7 +171,7 @@ export interface CronJob<Data = unknown> {
   readonly jitterMs?: number | undefined
   /** The job has no ticks before this time, in milliseconds since 1970. */
   readonly startMs?: number | undefined
-  /** The job has no ticks at or after this time, in milliseconds since 1970. */
+  /** When ticks end, in milliseconds since 1970. From then on, no tick runs that is over a minute late. */
   readonly endMs?: number | undefined
   /**
    * Maximum number of ticks that run over the job's lifetime. Default: no limit.

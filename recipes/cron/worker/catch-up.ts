@@ -11,7 +11,7 @@
  * - `all`: the latest `catchUpMax` ticks, oldest first, if they are at most `windowMs` late.
  * - the default: as `all` for the ticks that are at most a minute late, or else as `one`.
  *
- * All other due ticks are missed, and never run.
+ * After `endMs`, a tick may be at most a minute late. All other due ticks are missed, and never run.
  */
 
 import { type DroppedTicks, summarizeTicks } from '../store/dropped-ticks.js'
@@ -51,7 +51,9 @@ export function checkMissedTicks(
   }
   const { catchUp, catchUpMax } = job.value
   const isDefault = hasDefaultCatchUp(job.value)
-  const oldestMs = wallMs - latenessMaxMs(job)
+  // The last tick before `endMs` must survive a failover.
+  const endedMs = wallMs >= job.value.endMs! ? DEFAULTS.graceMs : Number.POSITIVE_INFINITY
+  const oldestMs = wallMs - Math.min(latenessMaxMs(job), endedMs)
   // Jitter delays the start but does not make a tick late.
   const isInTime = computeStartMs(job.value, job.ticks, newest) >= oldestMs
   let tickMs = isInTime ? newest : undefined

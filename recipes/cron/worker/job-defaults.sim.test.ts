@@ -35,6 +35,10 @@ describe('a tick that is two minutes late', () => {
     expect(await countRuns(options)).toBe(count)
   })
 
+  test('does not run after the endMs of its job', async () => {
+    expect(await countRuns({ endMs: sim.wallMs + 60_000 })).toBe(0)
+  })
+
   test('runs after a pause, if it is the only one', async () => {
     expect(await countRuns({}, true)).toBe(1)
   })

@@ -80,6 +80,7 @@ export const plans = fc.record<Plan>({
   settings: fc.record({
     form: fc.constantFrom('declared', 'put'),
     when,
+    endHours: fc.constantFrom(3, 8, 1_000, 1_000, 1_000),
     options,
   }),
   steps: fc.array(step, { maxLength: 70, size: 'max' }),
