@@ -6,7 +6,7 @@ import { ConclaveError, invalidArgument } from '../client/errors.js'
 import { type Clock, nextTurn } from '../client/host/clock.js'
 import {
   type Coordinator,
-  type Cron,
+  Cron,
   type CronEvents,
   computeStartMs,
   createTicks,
@@ -27,7 +27,7 @@ export interface TestClock {
   /** Returns the time, in milliseconds since 1970. */
   now(): number
   /**
-   * Moves the clock to the next tick of a job, and waits for its run, with all retries. Other jobs
+   * Moves the clock to the next tick of a declared or dynamic job, and waits for its run, with all retries. Other jobs
    * that come due start too.
    *
    * @returns the finished run. If the handler has thrown, its `outcome` is `failure`.
@@ -57,6 +57,11 @@ interface DeclaredJob {
   readonly app: Coordinator
   readonly name: Name
   readonly cron: Promise<Cron | undefined>
+}
+
+interface Node {
+  readonly app: Coordinator
+  readonly cron: Cron
 }
 
 /** Interval at which a wait checks that a replica still has the job, in milliseconds. */
@@ -93,7 +98,7 @@ export class JobClock implements TestClock {
 
   /** Call this when a replica declares a job. */
   addJob(app: Coordinator, name: Name, declared: Promise<Cron>): void {
-    // Moving the clock misses ticks of other jobs. Without a listener, each would be logged.
+    // A replica that starts after a step finds missed ticks too.
     const cron = declared.then(
       (one) => one.off('missed', ignore).on('missed', ignore),
       () => undefined,
@@ -129,15 +134,9 @@ export class JobClock implements TestClock {
   }
 
   async runNext(job: Name): Promise<RunRecord> {
-    const name = decodeName(encodeName(job))
-    const declared = (await this.#listJobs()).filter((one) => one.name === name)
-    const first = declared[0]?.cron
-    if (first === undefined) {
-      const names = new Set((await this.#listJobs()).map((one) => `'${one.name}'`))
-      const known = [...names].join(', ') || 'none. Call schedule(), or start the application'
-      throw new ConclaveError('not-found', `No replica has a job '${name}'. Jobs: ${known}.`)
-    }
-    const nodes = declared.filter(({ cron }) => cron.group === first.group)
+    const name = typeof job === 'string' ? job : decodeName(encodeName(job))
+    const nodes = await this.#findNodes(name)
+    const first = nodes[0]!.cron
     for (const { app } of nodes) await app.ready()
     await this.#settle()
     const info = (await first.jobs()).find((one) => one.job.name === name)
@@ -152,12 +151,33 @@ export class JobClock implements TestClock {
     return this.#run(name, tickMs, computeStartMs(info.job, ticks, tickMs), nodes)
   }
 
-  #run(
-    name: string,
-    tickMs: number,
-    startMs: number,
-    nodes: readonly { app: Coordinator; cron: Cron }[],
-  ): Promise<RunRecord> {
+  /** Returns the nodes of the group that has a declared or a dynamic job. */
+  async #findNodes(name: string): Promise<Node[]> {
+    const declared = await this.#listJobs()
+    const names = new Set(declared.map((one) => one.name))
+    let nodes: Node[] = declared.filter((one) => one.name === name)
+    if (nodes.length === 0)
+      for (const node of this.#listNodes()) {
+        const stored = (await node.cron.jobs()).filter((one) => one.nodes.includes(node.cron.node))
+        for (const { job } of stored) names.add(job.name)
+        if (stored.some(({ job }) => job.name === name)) nodes.push(node)
+      }
+    nodes = nodes.filter(({ cron }, _, [first]) => cron.group === first!.cron.group)
+    if (nodes.length > 0) return nodes
+    const known = [...names].map((one) => `'${one}'`).join(', ')
+    throw new ConclaveError(
+      'not-found',
+      `No replica has a job '${name}'. Jobs: ${known || 'none. Call schedule(), or start the application'}.`,
+    )
+  }
+
+  #listNodes(): Node[] {
+    return [...this.#connectors.keys()].flatMap((app) =>
+      app.closed ? [] : Cron.listStarted(app.client).map((cron) => ({ app, cron })),
+    )
+  }
+
+  #run(name: string, tickMs: number, startMs: number, nodes: readonly Node[]): Promise<RunRecord> {
     const cleanups: (() => unknown)[] = []
     const isTick = (run: { job: string; scheduledMs: number }) =>
       run.job === name && run.scheduledMs === tickMs
@@ -200,8 +220,10 @@ export class JobClock implements TestClock {
 
   async #skip(ms: number): Promise<void> {
     this.skipped.add(Math.max(0, Math.ceil(ms)))
+    // Moving the clock misses ticks of other jobs. Without a listener, each would be logged.
+    for (const { cron } of this.#listNodes()) cron.off('missed', ignore).on('missed', ignore)
     // This makes a running node read the clock, which it otherwise does once a second.
-    for (const { cron } of await this.#listJobs()) cron.start().catch(ignore)
+    for (const { cron } of this.#listNodes()) cron.start().catch(ignore)
   }
 
   async #listJobs(): Promise<{ app: Coordinator; name: string; cron: Cron }[]> {

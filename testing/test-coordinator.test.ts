@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../client/host/log.js'
+import { Cron } from '../recipes/index.js'
 import { cleanups } from '../test/support/cleanups.js'
 import { startTestCoordinator } from './index.js'
 
@@ -43,6 +44,17 @@ describe('the clock', () => {
     for (const hour of [3, 6]) {
       await app.reschedule('report', `0 ${hour} * * *`, () => {})
       expect((await clock.runNext('report')).scheduledMs % DAY_MS).toBe((hour * DAY_MS) / 24)
+    }
+  })
+
+  test('runs the dynamic jobs of a service, and of a Cron on its client', async () => {
+    const { app, clock } = await start()
+    await using own = new Cron(app.client, 'reminders')
+    for (const cron of [await app.schedule('report', '@manually', () => {}), own]) {
+      await cron.handle('remind', () => {}).start()
+      const name = `ann/${cron.group}`
+      await cron.put({ name, runInMs: DAY_MS, handler: 'remind', removeWhenDone: true })
+      expect(await clock.runNext(name)).toMatchObject({ job: name, outcome: 'success' })
     }
   })
 
