@@ -42,17 +42,6 @@ test('a new version takes effect at once, an old one that restarts does not, a r
   expect(await readJob()).toEqual([OLD, 3])
 })
 
-test('a tick that is due when the schedule changes still runs, once', async () => {
-  const old = await start(OLD)
-  await sim.run(2_100)
-  await sim.settle(old.app.close())
-  await sim.run(4_000)
-  await start(NEW)
-  await sim.run(3_000)
-  const gaps = ticks.slice(1).map((tick, i) => tick - ticks[i]!)
-  expect(gaps.join('')).toMatch(/^2{2,}1+$/)
-})
-
 test('a rolling deploy with a kill doubles and loses no tick', async () => {
   const fleet = [await start(OLD), await start(OLD), await start(OLD)]
   for (const [i, { app, worker }] of fleet.entries()) {
@@ -65,16 +54,6 @@ test('a rolling deploy with a kill doubles and loses no tick', async () => {
   await sim.run(15_000)
   const gaps = ticks.slice(1).map((tick, i) => tick - ticks[i]!)
   expect(gaps.join('')).toMatch(/^2*1{20,}$/)
-})
-
-test('a pause survives a deploy', async () => {
-  const old = await start(OLD)
-  await sim.settle(old.cron.pause({ job: 'j' }))
-  await sim.run(5_000)
-  await start(NEW)
-  expect(await readJob()).toEqual([NEW, 2])
-  await sim.run(5_000)
-  expect(ticks).toEqual([])
 })
 
 test('a job comes back while an instance declares it, and can be removed afterwards', async () => {

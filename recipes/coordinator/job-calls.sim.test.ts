@@ -132,13 +132,32 @@ describe('reschedule', () => {
     expect(runs[0]!.signal.aborted).toBe(false)
   })
 
-  test('leaves the job as it is if the expression is refused', async () => {
+  test.each([
+    ['61 * * * *', {}],
+    [B, { data: 'x'.repeat(3_000_000) }],
+  ])('leaves the earlier declaration in effect if %p is refused', async (when, options) => {
     const { app } = sim.createInstance('a')
     let count = 0
-    await sim.settle(app.schedule('job', '* * * * * *', () => count++))
-    const error = await sim.failure(app.reschedule('job', '61 * * * *', never))
+    await sim.settle(app.schedule('job', A, never))
+    const good = app.reschedule('job', '* * * * * *', () => count++)
+    for (const name of ['job', 'new']) await sim.failure(app.reschedule(name, when, never, options))
+    await sim.settle(good)
+    count = 0
     await sim.run(3_000)
-    expect([error.code, count]).toEqual(['invalid-argument', 3])
+    const { status } = await sim.settle(app.health())
+    expect([count, status, await sim.settle(app.unschedule('new'))]).toEqual([3, 'up', false])
+  })
+
+  test('takes effect at once while a tick waits for its jitter', async () => {
+    const { app } = sim.createInstance('a')
+    const options = { jitterMs: 72_000_000 }
+    const when = `@at ${new Date(operator.clock.wall() + 1_000).toISOString()}`
+    await sim.settle(app.reschedule('job', when, never, options))
+    await sim.run(2_000)
+    expect(await sim.time(app.reschedule('job', A, never, options))).toBeLessThan(500)
+    await sim.run(500)
+    const [job] = await listJobs()
+    expect([job, await doctor()]).toMatchObject([{ dropped: { cause: 'rescheduled' } }, []])
   })
 
   test('applies concurrent calls in their order, also back to an earlier schedule', async () => {
@@ -173,15 +192,13 @@ describe('reschedule', () => {
     expect([await readSchedule(), await countWrites()]).toEqual([C, 3])
   })
 
-  test('is not undone by an earlier call that has waited for the cluster', async () => {
+  test('follows the order in which the calls reach the store, whatever the clocks say', async () => {
     const [a, b] = await startThree()
-    sim.cut(b.worker)
-    await move(b.app, B)
-    await move(a.app, C)
-    await sim.run(20_000)
-    sim.heal()
-    await sim.run(20_000)
-    expect([await readSchedule(), await countWrites()]).toEqual([C, 2])
+    b.worker.clock.stepWall(-900)
+    await move(a.app, B)
+    await move(b.app, C)
+    await sim.run(5_000)
+    expect([await readSchedule(), await countWrites()]).toEqual([C, 3])
   })
 
   test('outlives its instance, until a later call asks for the earlier schedule', async () => {

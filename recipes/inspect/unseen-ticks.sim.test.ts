@@ -59,7 +59,7 @@ test('ticks that were missed are one entry, and a finding until a run succeeds',
 
 test.each([
   ['the same schedule', HALF_MINUTE],
-  ['another schedule', '0 0 1 1 *'],
+  ['another schedule that has it too', '0,30 * * * * *'],
 ])('a tick that is due at startup uses the new options, with %s', async (_, when) => {
   const lastMs = await stayDown({ graceMs: 1_000 })
   const both = await Promise.all([0, 1].map(async (i) => sim.createInstance(`new${i}`)))

@@ -94,9 +94,6 @@ test('a declaration has the digest that 0.7 has stored for it', () => {
     recover: 'rerun',
   } as const
   const job = { name: 'j', schedule: '@daily', catchUp: 'one', data: { a: 1 } } as const
-  void declarations.add(
-    { ...job, ...options },
-    { wantsFirstRun: false, isReschedule: false, atMs: 0 },
-  )
+  void declarations.add({ ...job, ...options }, { wantsFirstRun: false })
   expect(declarations.digestOf('j')).toBe('jJ16dyADb0BE')
 })

@@ -29,8 +29,8 @@ export const DROP_CAUSES = {
   },
   rescheduled: {
     outcome: 'skipped',
-    reason: 'the schedule changed while it waited',
-    remedy: "To keep such a tick, set overlap: 'buffer-one'.",
+    reason: 'the schedule changed before it started',
+    remedy: 'The new schedule does not have that time.',
   },
   cancelled: {
     outcome: 'cancelled',
@@ -46,7 +46,7 @@ export interface DroppedTicks {
    * - `paused`: they came due during a pause.
    * - `overlap`: an earlier run had not ended; see the option `overlap`.
    * - `replaced`: a later tick replaced them while they waited.
-   * - `rescheduled`: the schedule changed while they waited.
+   * - `rescheduled`: the schedule changed before they started, and no longer has them.
    * - `cancelled`: `Cron.cancel` has stopped them while they waited.
    */
   readonly cause: 'late' | 'paused' | 'overlap' | 'replaced' | 'rescheduled' | 'cancelled'

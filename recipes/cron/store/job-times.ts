@@ -18,12 +18,6 @@ import { createTicks } from './ticks.js'
  */
 const COUNTER_AHEAD_MS_MAX = 60_000
 
-/** The options that {@link hasSameDueTicks} compares. */
-export const TICK_OPTIONS = [
-  ...(['schedule', 'timeZone', 'dst', 'runAtMs', 'startMs', 'endMs', 'runsMax'] as const),
-  ...(['nodes', 'tags', 'handler'] as const),
-]
-
 /** Returns the time at which a job that runs only once is due, or undefined for other jobs. */
 export function computeRunAtMs(
   job: CronJob,
@@ -45,7 +39,7 @@ export function hasOtherDelay({ runInMs }: CronJob, { runAtMs, times }: JobRecor
 
 /**
  * Whether a job has the same due ticks before and after a put. A change to its bounds matters only
- * if it affects ticks between the last schedule change and now.
+ * if it affects ticks that may still be due.
  */
 export function hasSameDueTicks(
   before: JobRecord,
@@ -59,7 +53,7 @@ export function hasSameDueTicks(
     return false
   // The single tick of a job with `runAtMs` stays due until it has run, regardless of the bounds.
   if (next.runAtMs !== undefined) return true
-  const { sinceMs } = before
+  const { sinceMs } = before.times?.earlier?.[0] ?? before
   const isSamePast =
     serializePastTicks(before, sinceMs, wallMs) ===
     serializePastTicks({ ...next, sinceMs }, sinceMs, wallMs)
@@ -89,7 +83,8 @@ export function computeCountedUpToMs({
   return lastMs > sinceMs + COUNTER_AHEAD_MS_MAX ? sinceMs : Math.max(lastMs, sinceMs)
 }
 
-function isOlderThanSchedule(
+/** Whether a record was written before the job got its current schedule. */
+export function isOlderThanSchedule(
   { modRevision }: StoredRecord<unknown>,
   job: StoredRecord<JobRecord>,
 ): boolean {

@@ -209,6 +209,28 @@ export interface ScheduleChange {
   readonly isDelay?: true
   /** The value of `runInMs`. Not every stored record has it. */
   readonly delayMs?: number
+  /** The last few schedules before this one, oldest first. Their due ticks may be unhandled. */
+  readonly earlier?: readonly EarlierSchedule[]
+}
+
+/** A schedule that has been replaced. */
+export interface EarlierSchedule
+  extends Pick<
+    JobRecord,
+    | 'schedule'
+    | 'timeZone'
+    | 'dst'
+    | 'runAtMs'
+    | 'startMs'
+    | 'endMs'
+    | 'runsMax'
+    | 'nodes'
+    | 'sinceMs'
+  > {
+  /** Revision of the put that set it. */
+  readonly revision: number
+  /** When it was replaced, in milliseconds since 1970. */
+  readonly untilMs: number
 }
 
 /** A job with the fields that a put adds. `jobCodec` stores it. */
@@ -219,7 +241,7 @@ export interface JobRecord extends Omit<CronJob, 'runInMs' | 'dialect'> {
   readonly times?: ScheduleChange
   /**
    * Set if a coordinator declares the job: a digest of its options, and those of the declarations
-   * that it has replaced, newest first. `atMs` is the time of the call, if that was `reschedule`.
+   * that it has replaced, newest first. `atMs` is set if `reschedule` has stored it.
    */
   readonly declaration?: {
     readonly digest: string

@@ -61,8 +61,8 @@ export interface LaneState {
 export interface StoredLaneState extends LaneState {
   /** The latest ticks that did not run, until a run starts. */
   readonly dropped?: DroppedSeries | undefined
-  /** Set if a run has started although `ticks` was 0. */
-  readonly hasStarted?: true
+  /** Whether a run has started although `ticks` was 0. */
+  readonly hasStarted?: boolean
   /** Latest scheduled time of a trigger or backfill that has started. Stored since 0.8. */
   readonly requestedMs?: number
 }
@@ -85,7 +85,7 @@ export interface OpenRunRecord extends LaneId {
   readonly losses: number
   /**
    * When the schedule of a tick was put. If the job has another schedule before the handler is
-   * first called, the tick does not run. Absent if the job asks for ticks to be buffered.
+   * first called, the tick runs only if that has it too.
    */
   readonly scheduleSetMs?: number | undefined
   /** Set if a job runs on n nodes, and the lane had one when the run was requested. */

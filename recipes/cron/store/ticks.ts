@@ -109,6 +109,11 @@ export function computeStartMs(
   return tickMs + (nameHash(`${name} ${tickMs}`) % Math.min(jitterMs + 1, roomMs))
 }
 
+/** Whether a time is one of the ticks. */
+export function hasTick(ticks: Ticks, ms: number): boolean {
+  return ticks.next(ms - 1) === ms
+}
+
 /** Returns the next `count` ticks after a time. */
 export function listUpcomingTicks(ticks: Ticks, afterMs: number, count: number): number[] {
   const found: number[] = []

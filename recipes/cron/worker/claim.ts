@@ -111,6 +111,8 @@ function createStepOps(
   if (step.kind === 'forget') return [op.delete(keys.state(id))]
   const ops = createCounterOps(keys, view, step, by)
   for (const ending of step.ends) ops.push(...createEndedRunOps(context, view, ending))
+  for (const one of step.buffered ?? [])
+    ops.push(op.put(keys.openRun(id, one.run), openRunCodec.encode(one)))
   const { open } = step
   if (open === undefined) return ops
   const key = keys.openRun(id, open.run)

@@ -2,12 +2,13 @@
  * Decides what happens next in a lane, from its records and the time, without side effects. A job
  * has one lane, or several if each tick runs on several nodes.
  *
- * 1. An active run has a marker, a key with the lease of its node. If the marker is gone, the node
+ * 1. After a change of the schedule, its due ticks wait or are skipped (earlier-ticks.ts).
+ * 2. An active run has a marker, a key with the lease of its node. If the marker is gone, the node
  *    was lost, and the run is recorded as lost or started again.
- * 2. Waiting runs that are due start, oldest first: buffered ticks, retries, triggers and chained
+ * 3. Waiting runs that are due start, oldest first: buffered ticks, retries, triggers and chained
  *    runs. Their overlap policy applies. Without the option `overlap`, ticks go first.
- * 3. Due ticks (catch-up.ts) run, wait or are skipped (overlap.ts).
- * 4. A job that asks for a first run starts, if it has never run.
+ * 4. Due ticks (catch-up.ts) run, wait or are skipped (overlap.ts).
+ * 5. A job that asks for a first run starts, if it has never run.
  *
  * The result is a step, which is committed as one transaction. The next decision is based on the
  * records that this transaction wrote.
@@ -28,8 +29,9 @@ import {
   type StoredLaneState,
 } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
-import { computeStartMs, excludePeriods } from '../store/ticks.js'
+import { computeStartMs, excludePeriods, hasTick } from '../store/ticks.js'
 import { checkMissedTicks, type MissedTicks } from './catch-up.js'
+import { findEarlierTicks } from './earlier-ticks.js'
 import {
   chooseActionWhileFull,
   chooseOverlapAction,
@@ -47,8 +49,8 @@ const FOREVER = Number.POSITIVE_INFINITY
 
 /** Returns the next step, or when to decide again if nothing changes. */
 export function decide(view: LaneView, wallMs: number): Decision {
-  const orphan = findOrphanStep(view, wallMs)
-  if (orphan !== undefined) return orphan
+  const first = findChangeStep(view, wallMs) ?? findOrphanStep(view, wallMs)
+  if (first !== undefined) return first
   if (view.isAbandoned) return findAbandonedLaneStep(view, wallMs)
   const waiting = findWaitingStep(view, wallMs)
   if (typeof waiting !== 'number') return waiting
@@ -81,6 +83,23 @@ export function findNextDueMs(view: LaneView): number {
     waitingMs,
     tickMs === undefined ? FOREVER : computeStartMs(job.value, job.ticks, tickMs),
   )
+}
+
+/** Handles the ticks that were due when the schedule changed. */
+function findChangeStep(view: LaneView, wallMs: number): Step | undefined {
+  const earlier = findEarlierTicks(view, wallMs)
+  if (earlier === undefined) return undefined
+  const { runsMax = FOREVER, overlap = 'skip' } = view.job.value
+  const counter = createCounter(view)
+  const buffered = earlier.toRun.slice(0, Math.max(0, runsMax - counter.ticks)).map((ms) => ({
+    ...createTickRun(view, ms, wallMs),
+    ...(overlap === 'skip' && { overlap: 'buffer-all' as const }),
+  }))
+  const missed = earlier.missed?.count ?? 0
+  const counts = { ticks: counter.ticks + buffered.length, missed: counter.missed + missed }
+  const state = { ...counter, ...counts, ...(view.state === undefined && { hasStarted: false }) }
+  const drops = [earlier.missed ?? [], earlier.skipped].flat()
+  return createStep(view, 'buffer', { state, buffered, missed, drops })
 }
 
 function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
@@ -158,7 +177,12 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
   for (const open of waiting) {
     const { dueMs, overlap, attempt, cause, scheduleSetMs } = open.value
     const isOutdated = scheduleSetMs !== undefined && scheduleSetMs !== view.job.value.times?.atMs
-    if (isOutdated && attempt === 1) return createDropStep(view, open, 'rescheduled')
+    // A single time that is due again gets a run of its own.
+    const isKept =
+      isOutdated &&
+      view.job.value.runAtMs === undefined &&
+      hasTick(view.job.ticks, open.value.scheduledMs)
+    if (isOutdated && attempt === 1 && !isKept) return createDropStep(view, open, 'rescheduled')
     // First attempts are due at once, regardless of the clock of the client that requested them.
     if (attempt > 1 && dueMs > wallMs) return dueMs
     if (isFree || overlap === 'allow') return createStartStep(view, open.value, { replaces: open })
@@ -202,7 +226,7 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
     case 'skip': {
       const skipped = { ...state, skipped: state.skipped + 1 }
       drops.push(toDrop(tickMs, 'overlap'))
-      return createStep(view, 'skip', { state: skipped, missed, drops, skippedMs: tickMs })
+      return createStep(view, 'skip', { state: skipped, missed, drops })
     }
     case 'later':
       return FOREVER
@@ -245,9 +269,8 @@ function findFirstRunStep(view: LaneView, wallMs: number): Step | undefined {
     return undefined
   const { startMs = 0, endMs = FOREVER } = view.job.value
   // A stored counter whose counts are all 0 also shows that a requested run has started.
-  const { ticks = 0, missed = 1, hasStarted } = view.state?.value ?? {}
-  if (ticks > 0 || missed === 0 || hasStarted || wallMs < startMs || wallMs >= endMs)
-    return undefined
+  const { ticks = 0, missed = 1, hasStarted = missed === 0 } = view.state?.value ?? {}
+  if (ticks > 0 || hasStarted || wallMs < startMs || wallMs >= endMs) return undefined
   const tick = createTickRun(view, Math.floor(wallMs), wallMs)
   const first = { run: `${tick.run}-first`, cause: 'trigger', scheduleSetMs: undefined } as const
   return createStartStep(view, { ...tick, ...first }, {})
@@ -271,7 +294,7 @@ function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunR
     dueMs: wallMs,
     attempt: 1,
     losses: 0,
-    scheduleSetMs: job.value.overlap?.startsWith('buffer') ? undefined : job.value.times?.atMs,
+    scheduleSetMs: job.value.times?.atMs,
   }
 }
 

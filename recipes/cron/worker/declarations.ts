@@ -7,58 +7,48 @@
  * - the node has just made its declaration, and the stored one has not replaced that before.
  *
  * A new version therefore takes effect at once, an old one that restarts changes nothing, and a
- * rollback takes effect when the last new node has left. Due ticks of the stored schedule are
- * claimed first, because a new schedule has no ticks before its put.
+ * rollback takes effect when the last new node has left.
  *
  * `reschedule` adds two rules. It may return to a replaced declaration, if it leaves the stored one.
- * And no earlier call replaces what it has stored, even when its node is gone.
+ * And no call that had settled at an earlier revision replaces what it has stored, even when its node
+ * is gone.
  *
- * A tick that is due at the start uses the new options: the node claims none until they are stored. If
- * the schedule changes too, and the old version no longer runs, they are stored before the schedule.
+ * A node claims no tick while it is about to replace the job, so a due tick follows the new one.
  */
 
 import { createHash } from 'node:crypto'
 import { compare, op } from '../../../client/index.js'
 import { isOutcomeUnknown, isTransient } from '../../core/errors.js'
 import { jobCodec, serializeDeclaration } from '../store/codecs.js'
-import type { CronJob, JobRecord } from '../store/job.js'
+import type { CronJob } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
 import { createRemoveOps } from '../store/job-store.js'
-import { computeCountedUpToMs, hasSameDueTicks, TICK_OPTIONS } from '../store/job-times.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import { readNodes } from '../store/read-group.js'
 import type { ClaimContext } from './claim-context.js'
 import type { OwnJobs } from './own-jobs.js'
 
-/** A job to store. */
-interface Replacement {
-  readonly job: CronJob
-  readonly digest: string
-}
-
 /** The call that declares a job. */
 interface Call {
   readonly wantsFirstRun: boolean
-  readonly isReschedule: boolean
-  /** In milliseconds since 1970. */
-  readonly atMs: number
+  /** Set by `reschedule`. Gives the node its earlier handler back if the cluster refuses the job. */
+  readonly undo?: (() => void) | undefined
 }
 
-interface Declaration extends Replacement {
-  /** The latest call for this declaration. */
+interface Declaration {
+  readonly job: CronJob
+  readonly digest: string
   call: Call
-  /** True until the job has been stored, or has yielded to another declaration. */
-  isNew: boolean
+  /** Revision of the stored job when the call settled. Undefined until then. A repeated call
+   * makes it infinite, until the next check. */
+  settledRevision: number | undefined
   isWriting: boolean
   /** Set once the cluster has refused to store the job. */
   isRefused: boolean
   /** Set if the program has withdrawn the job before, so that an earlier schedule is no rollback. */
   readonly isAgain: boolean
-  /** Digests of the declarations that `reschedule` has left since this node's last settled call. */
-  readonly left: ReadonlySet<string>
-  /** Monotonic time up to which the replacement waits for due ticks. */
-  waitsUntilMs: number | undefined
-  /** Shared by concurrent calls, which therefore settle in their order. */
+  /** The declaration that `reschedule` leaves, until the call has settled. */
+  previous: Declaration | undefined
   readonly stored: PromiseWithResolvers<void>
 }
 
@@ -75,12 +65,8 @@ type Touch = (name: string, ms: number) => void
 /** Upper bound on the digests of earlier declarations that a job remembers. */
 const REPLACED_MAX = 16
 const DIGEST_LENGTH = 12
-/** Ends the digest of a record with the options of a declaration, and the schedule before it. */
-const INTERIM = '~'
 /** Upper bound on the withdrawn names that a node remembers. */
 const WITHDRAWN_MAX = 10_000
-/** How long a replacement waits for due ticks, not counting jitter, in milliseconds. */
-const DUE_WAIT_MS = 5_000
 /** Delays before a declaration is checked again, in milliseconds. */
 const RECHECK_MS = 100
 const FAILED_RETRY_MS = 2_000
@@ -104,7 +90,8 @@ export class Declarations {
   /** Whether no call waits for a job to be stored or removed. */
   get isSettled(): boolean {
     return (
-      this.#withdrawals.size === 0 && ![...this.#declarations.values()].some(({ isNew }) => isNew)
+      this.#withdrawals.size === 0 &&
+      [...this.#declarations.values()].every(({ settledRevision }) => settledRevision !== undefined)
     )
   }
 
@@ -132,17 +119,25 @@ export class Declarations {
     const text = serializeDeclaration(job)
     const digest = createHash('sha256').update(text).digest('base64url').slice(0, DIGEST_LENGTH)
     const earlier = this.#declarations.get(job.name)
-    if (call.isReschedule && earlier?.digest === digest && !earlier.isRefused) {
-      earlier.call = call
+    if (call.undo && earlier?.digest === digest && !earlier.isRefused) {
+      // A refusal returns to the handler from before both calls.
+      const isPending = earlier.settledRevision === undefined
+      earlier.call = isPending ? { ...call, undo: earlier.call.undo } : call
+      if (!isPending) earlier.settledRevision = Number.POSITIVE_INFINITY
       return earlier.stored.promise
     }
-    const unsettled = earlier?.isNew ? earlier : undefined
-    const stored = unsettled?.isRefused === false ? unsettled.stored : Promise.withResolvers<void>()
-    const left = new Set(unsettled?.left)
-    if (call.isReschedule && earlier !== undefined) left.add(earlier.digest)
-    const state = { isNew: true, isWriting: false, isRefused: false, waitsUntilMs: undefined }
+    const stored = Promise.withResolvers<void>()
+    const state = { settledRevision: undefined, isWriting: false, isRefused: false }
     const isAgain = this.#withdrawnNames.delete(job.name)
-    this.#declarations.set(job.name, { job, digest, call, left, isAgain, stored, ...state })
+    this.#declarations.set(job.name, {
+      job,
+      digest,
+      call,
+      previous: earlier,
+      isAgain,
+      stored,
+      ...state,
+    })
     this.#withdrawals.get(job.name)?.resolve()
     this.#withdrawals.delete(job.name)
     return stored.promise
@@ -154,7 +149,7 @@ export class Declarations {
     this.#declarations.delete(name)
     this.#ownJobs.forget(name)
     if (this.#withdrawnNames.size < WITHDRAWN_MAX) this.#withdrawnNames.add(name)
-    declaration.stored.resolve()
+    for (const { stored } of listChain(declaration)) stored.resolve()
     return new Promise((resolve, reject) =>
       this.#withdrawals.set(name, { declaration, resolve, reject }),
     )
@@ -162,15 +157,15 @@ export class Declarations {
 
   /** Rejects the calls to {@link add} and {@link withdraw} that have not resolved. */
   rejectAll(error: unknown): void {
-    for (const { stored } of this.#declarations.values()) stored.reject(error)
+    for (const { stored } of [...this.#declarations.values()].flatMap(listChain))
+      stored.reject(error)
     for (const { reject } of this.#withdrawals.values()) reject(error)
   }
 
   /** Whether this node is about to store other options, so that it should claim nothing yet. */
   isPending(index: LiveIndex, stored: IndexedJob, wallMs: number): boolean {
     const own = this.#declarations.get(stored.value.name)
-    if (own === undefined || own.isRefused || !mayReplace(index, own, stored, wallMs)) return false
-    return planReplacement(index, own, stored, wallMs) !== undefined
+    return own !== undefined && !own.isRefused && mayReplace(index, own, stored, wallMs)
   }
 
   /** Replaces or removes the stored job if necessary. */
@@ -179,24 +174,18 @@ export class Declarations {
     if (withdrawal !== undefined) void this.#remove(context, withdrawal, touch)
     const own = this.#declarations.get(name)
     if (own === undefined) return
-    const { index, client } = context
+    const { index } = context
     const stored = index.jobs.get(name)
+    if (stored && own.settledRevision! > stored.modRevision)
+      own.settledRevision = stored.modRevision
     if (!mayReplace(index, own, stored, wallMs)) {
-      this.#accept(own, stored)
+      this.#accept(own, stored!)
       return
     }
     if (own.isWriting) return
     // The others would take the job for one that no node declares, and replace it again.
     if (!isDeclared(index, own.digest)) return
-    const next = stored && planReplacement(index, own, stored, wallMs)
-    if (stored !== undefined && next === undefined) {
-      own.waitsUntilMs ??= client.clock.now() + DUE_WAIT_MS + (stored.value.jitterMs ?? 0)
-      if (client.clock.now() < own.waitsUntilMs) {
-        touch(name, RECHECK_MS)
-        return
-      }
-    }
-    void this.#replace(context, own, next ?? own, stored, wallMs).then((ms) => touch(name, ms))
+    void this.#replace(context, own, stored, wallMs).then((ms) => touch(name, ms))
   }
 
   /** Of several nodes that withdraw a job together, the last to register sees no other handler. */
@@ -227,31 +216,27 @@ export class Declarations {
     if (this.#withdrawals.get(name) === withdrawal) this.#withdrawals.delete(name)
   }
 
-  #accept(own: Declaration, stored: IndexedJob | undefined): void {
+  /** Settles the call, after the earlier ones that it has overtaken. */
+  #accept(own: Declaration, stored: IndexedJob): void {
     const { name } = own.job
-    own.isNew = false
-    own.waitsUntilMs = undefined
-    if (stored !== undefined && !this.#ownJobs.has(name))
-      this.#ownJobs.add(name, stored.modRevision)
-    own.stored.resolve()
+    if (!this.#ownJobs.has(name)) this.#ownJobs.add(name, stored.modRevision)
+    own.settledRevision ??= stored.modRevision
+    for (const one of listChain(own)) one.stored.resolve()
+    own.previous = undefined
   }
 
   /** @returns the delay before the next check, in milliseconds. */
   async #replace(
     { client, keys, reports }: ClaimContext,
     own: Declaration,
-    { job, digest }: Replacement,
     stored: IndexedJob | undefined,
     wallMs: number,
   ): Promise<number> {
+    const { job, digest } = own
     const before = stored?.value.declaration
     const digests = before === undefined ? [] : [before.digest, ...before.replaced]
-    const replaced = digests.filter((one) => !one.endsWith(INTERIM))
-    const declaration = {
-      digest,
-      replaced: [...new Set(replaced)].slice(0, REPLACED_MAX),
-      ...(own.call.isReschedule && { atMs: own.call.atMs }),
-    }
+    const replaced = [...new Set(digests)].slice(0, REPLACED_MAX)
+    const declaration = { digest, replaced, ...(own.call.undo && { atMs: wallMs }) }
     const key = keys.job(job.name)
     own.isWriting = true
     try {
@@ -265,10 +250,17 @@ export class Declarations {
       // Either way the job has changed, and the index may have that already.
       return RECHECK_MS
     } catch (error) {
-      if (isTransient(error)) return RECHECK_MS
+      // A later call may still succeed.
+      const isOvertaken = this.#declarations.get(job.name) !== own
+      if (isOvertaken || isTransient(error)) return RECHECK_MS
+      own.stored.reject(error)
+      if (own.call.undo && own.settledRevision === undefined) {
+        if (own.previous) this.#declarations.set(job.name, own.previous)
+        else this.#declarations.delete(job.name)
+        own.call.undo()
+        return 0
+      }
       own.isRefused = true
-      // A later call that shares the promise may still succeed.
-      if (this.#declarations.get(job.name) === own) own.stored.reject(error)
       reports.reportRetry(error, FAILED_RETRY_MS)
       return FAILED_RETRY_MS
     } finally {
@@ -277,22 +269,31 @@ export class Declarations {
   }
 }
 
+/** Lists a declaration and those that it leaves, oldest first. */
+function listChain(declaration: Declaration): Declaration[] {
+  const chain = []
+  for (let one: Declaration | undefined = declaration; one; one = one.previous) chain.push(one)
+  return chain.reverse()
+}
+
 function mayReplace(
   index: LiveIndex,
-  { job, digest, call, left, isNew, isAgain }: Declaration,
+  own: Declaration,
   stored: IndexedJob | undefined,
   wallMs: number,
 ): boolean {
+  const { job, digest, settledRevision } = own
   const current = stored?.value.declaration
   if (current?.digest === digest) return false
-  // A job that runs once would run again.
-  if (!isNew && job.runAtMs !== undefined && job.runAtMs <= wallMs) return false
-  if (current === undefined) return true
-  // A time in the future comes from a wrong clock.
-  const { atMs = 0 } = current
-  if (call.atMs < atMs && atMs <= wallMs) return false
-  if (isNew && (isAgain || left.has(current.digest) || !current.replaced.includes(digest)))
-    return true
+  if (settledRevision === undefined) {
+    if (current === undefined || own.isAgain || !current.replaced.includes(digest)) return true
+    if (listChain(own).some((one) => one.digest === current.digest)) return true
+  } else {
+    // A job that runs once would run again.
+    if (job.runAtMs !== undefined && job.runAtMs <= wallMs) return false
+    if (current === undefined) return true
+    if (current.atMs !== undefined && stored!.modRevision > settledRevision) return false
+  }
   return !isDeclared(index, current.digest)
 }
 
@@ -303,30 +304,4 @@ function isDeclared({ members }: LiveIndex, digest = ''): boolean {
 function isHandled({ members, standbys }: LiveIndex, name: string): boolean {
   const records = [...members.values()].map(({ value }) => value).concat(standbys)
   return records.some(({ handlers }) => handlers.includes(name))
-}
-
-/** Returns what to store now. Undefined while the due ticks of the stored schedule come first. */
-function planReplacement(
-  index: LiveIndex,
-  own: Declaration,
-  stored: IndexedJob,
-  wallMs: number,
-): Replacement | undefined {
-  const { value } = stored
-  if (hasSameDueTicks(value, own.job as JobRecord, wallMs) || !hasDueTick(index, stored, wallMs))
-    return own
-  const current = value.declaration?.digest
-  if (current?.endsWith(INTERIM) || isDeclared(index, current)) return undefined
-  const times = Object.fromEntries(TICK_OPTIONS.map((name) => [name, value[name]]))
-  return { job: { ...own.job, ...times }, digest: own.digest + INTERIM }
-}
-
-function hasDueTick(index: LiveIndex, job: IndexedJob, wallMs: number): boolean {
-  const { name, sinceMs } = job.value
-  if (index.pausesFor(name).some((pause) => pause?.value.paused)) return false
-  const lanes = index.lanesOf(name)
-  return (lanes.length > 0 ? lanes : [{ state: undefined }]).some(({ state }) => {
-    const tickMs = job.ticks.next(computeCountedUpToMs({ job, state, floorMs: sinceMs }))
-    return tickMs !== undefined && tickMs <= wallMs
-  })
 }

@@ -36,8 +36,7 @@ export function observeStep({ keys }: ClaimContext, job: JobRecord, step: Step):
   const { observer } = recipeTelemetry
   if (observer === undefined) return
   const subject = { group: keys.group, handler: getHandlerName(job) }
-  const unstarted = step.ends.filter(({ outcome }) => outcome === undefined).length
-  const skipped = unstarted + Number(step.skippedMs !== undefined)
+  const skipped = step.drops.reduce((sum, { count }) => sum + count, -step.missed)
   if (step.missed > 0) observer.countDropped({ ...subject, outcome: 'missed', count: step.missed })
   if (skipped > 0) observer.countDropped({ ...subject, outcome: 'skipped', count: skipped })
 }

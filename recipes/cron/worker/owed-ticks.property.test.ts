@@ -73,9 +73,10 @@ class Implementation {
   }
 
   work(wallMs: number): void {
-    for (;;) {
+    while (!this.#pause?.value.paused) {
       const decision = decide(this.#view(), wallMs)
       if (typeof decision === 'number') return
+      for (const run of decision.buffered ?? []) this.started.push(run.scheduledMs)
       if (decision.kind === 'start') this.started.push(decision.open!.scheduledMs)
       this.#state = this.#store({ ...decision.state, by: '' })
     }
@@ -115,8 +116,8 @@ class Model {
       let isSame = times.schedule === before.schedule
       for (let ms = this.#changedMs + 500; ms <= wallMs && isSame; ms += 1_000)
         isSame = isTick(times, ms) === isTick(before, ms)
+      this.#due = this.#due.filter((ms) => isTick(times, ms))
       if (isSame) return
-      this.#due = []
     }
     this.#changedMs = wallMs
   }
@@ -130,8 +131,10 @@ class Model {
     if (isTick(this.#times, ms) && !isDropped) this.#due.push(ms)
   }
 
-  work(): void {
+  /** Returns false during a pause. */
+  work(): boolean {
     if (!this.#isPaused) this.started.push(...this.#due.splice(0))
+    return !this.#isPaused
   }
 }
 
@@ -162,7 +165,10 @@ test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
         const [implementation, model] = [new Implementation(policy), new Model()]
         // Ticks are at whole seconds, so the changes fall between them.
         let atMs = BEGIN_MS + 5_500
+        let unhandledPuts = 0
         const put = (job: Omit<CronJob, 'name'>) => {
+          // A record keeps four earlier schedules.
+          if (++unhandledPuts > 4) return
           implementation.put(job, atMs)
           model.put(job, atMs)
         }
@@ -177,7 +183,7 @@ test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
           atMs += 1_000
           if (!hasNodes) continue
           implementation.work(atMs - 500)
-          model.work()
+          if (model.work()) unhandledPuts = 0
           expect(implementation.started).toEqual(model.started)
         }
       }),

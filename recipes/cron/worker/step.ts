@@ -57,6 +57,8 @@ export interface Step {
   /** Counter after the step, without the nonce. */
   readonly state: Omit<StoredLaneState, 'by'>
   readonly open?: OpenRunRecord
+  /** Further ticks to store as waiting runs. */
+  readonly buffered?: readonly OpenRunRecord[]
   /** The record that `open` replaces. */
   readonly replaces?: StoredRecord<OpenRunRecord>
   readonly ends: readonly EndedRun[]
@@ -64,8 +66,6 @@ export interface Step {
   readonly missed: number
   /** The ticks and waiting runs that will never start, oldest first. */
   readonly drops: readonly DroppedTicks[]
-  /** The tick that is skipped. */
-  readonly skippedMs?: number
 }
 
 /** A step, or when to decide again if nothing changes: milliseconds since 1970, or `Infinity`. */

@@ -40,6 +40,7 @@ export class Model {
   /** The ticks that no instance has handled, and those of them that an earlier schedule has made due. */
   #due: number[] = []
   #earlier: number[] = []
+  #skipped = 0
   /** The runs whose instance was killed. */
   #orphans: Run[] = []
   #ticksRun = 0
@@ -77,8 +78,11 @@ export class Model {
     if (when === this.#when) return
     this.#when = when
     if (!this.#isOver) this.#earlier.push(...this.#due)
-    this.#due = []
-    this.#isDueInPause = false
+    this.#skipped += this.#earlier.filter((ms) => !this.#isTick(ms)).length
+    this.#earlier = this.#earlier.filter((ms) => this.#isTick(ms) && ms !== when)
+    this.#due = typeof when === 'number' && when <= this.nowMs && this.#isTick(when) ? [when] : []
+    this.#isDueInPause = this.isPaused
+    this.#isTriggered = false
   }
 
   request(cause: Run['cause'], times: readonly number[]): void {
@@ -164,8 +168,9 @@ export class Model {
   }
 
   #settleEarlierTicks(): void {
-    const shared = this.#earlier.filter((ms) => this.#isTick(ms))
-    this.#drop('rescheduled', this.#earlier.splice(0).length - shared.length)
+    const shared = this.#earlier.splice(0)
+    this.#drop('rescheduled', this.#skipped)
+    this.#skipped = 0
     for (const ms of this.#catchUp(shared)) if (!this.#isOver) this.#buffer(ms)
   }
 

@@ -19,6 +19,8 @@ const WEIGHTS = {
   downtime: 1,
   follow: 2,
   cancel: 1,
+  change: 3,
+  remove: 1,
 }
 
 /** A schedule, or the number of hours to a single time. */

@@ -40,6 +40,7 @@ class World {
   #skippedMs = 0
   #retryAtMs = 0
   #backfills = 0
+  #unhandledChanges = 0
   readonly #calls: string[] = []
   /** End the active runs, oldest first. */
   readonly #active = new Set<(error?: Error) => void>()
@@ -87,7 +88,7 @@ class World {
     return this.#nowMs - (this.#nowMs % HOUR_MS)
   }
 
-  async #apply({ kind, count }: Step): Promise<unknown> {
+  async #apply({ kind, when, count }: Step): Promise<unknown> {
     const [sim, model, cron, instance] = [this.#sim, this.#model, this.#cron, this.#instance]
     model.advance(this.#nowMs)
     switch (kind) {
@@ -127,6 +128,20 @@ class World {
         return sim.settle(cron.resume({ job: 'job' }))
       case 'cancel':
         return expect(await sim.settle(cron.cancel('job'))).toBe(model.cancel())
+      case 'change':
+        // A record keeps four earlier schedules.
+        if (instance === undefined && ++this.#unhandledChanges > 4) return
+        this.#when = this.#toWhen(when)
+        return this.#store()
+      case 'remove':
+        if (instance === undefined || model.active.length > 0 || model.isPaused) return
+        if (this.#settings.form === 'put') await sim.settle(cron.remove('job'))
+        else await sim.settle(instance.app.unschedule('job'))
+        this.#calls.length = 0
+        this.#when = this.#toWhen(when)
+        this.#model = this.#createModel()
+        this.#model.isUp = true
+        return this.#store()
       case 'start':
         return instance ?? this.#start()
       case 'downtime':
@@ -171,6 +186,7 @@ class World {
       this.#retryAtMs = retryAtMs
     })
     this.#instance = { app, worker, cron }
+    this.#unhandledChanges = 0
     this.#model.isUp = true
     await this.#settle(500)
   }

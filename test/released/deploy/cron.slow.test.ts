@@ -92,6 +92,26 @@ describeReleased('the jobs of a service', () => {
       expect(ticks).toEqual([...new Set(ticks)])
     })
 
+    test('run no tick twice while a deploy and its rollback change the schedule', async () => {
+      const ticks: number[] = []
+      let count = 0
+      const start = async (version: typeof from, when: string) => {
+        const app = await startService(version, cluster, {}, `i${count++}`)
+        await app.schedule('moved', when, (run) => ticks.push(run.scheduledMs), { attemptsMax: 2 })
+        const endMs = Date.now() + 300
+        await waitFor('a tick', () => ticks.at(-1)! > endMs)
+        return app
+      }
+      const first = await start(from, '@every 100ms')
+      const second = await start(to, '@every 150ms')
+      await first.close()
+      const third = await start(from, '@every 100ms')
+      await second.close()
+      await third.close()
+      await start(to, '@every 50ms')
+      expect(ticks).toEqual([...new Set(ticks)])
+    })
+
     test('obey the defaults of this version for triggers and attempts on either version', async () => {
       const apps = await startBoth()
       const [today, old] = to === 'today' ? [apps[1], apps[0]] : apps

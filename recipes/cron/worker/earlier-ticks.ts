@@ -1,0 +1,109 @@
+/**
+ * Finds the ticks that were due, but unhandled, when a job got another schedule. They exist only while
+ * the lane's counter is older than that schedule, so the first step after the change handles them all.
+ */
+
+import { type DroppedTicks, summarizeTicks } from '../store/dropped-ticks.js'
+import { type EarlierSchedule, isSingle } from '../store/job.js'
+import { isOlderThanSchedule } from '../store/job-times.js'
+import { listDroppingPeriods } from '../store/pause-record.js'
+import { createTicks, excludePeriods, hasTick, type Ticks } from '../store/ticks.js'
+import { checkMissedTicks } from './catch-up.js'
+import type { LaneView } from './step.js'
+
+/** What becomes of the due ticks of earlier schedules. */
+export interface EarlierTicks {
+  /** Those that each later schedule has too, and that its `catchUp` lets run, oldest first. */
+  readonly toRun: readonly number[]
+  readonly missed: DroppedTicks | undefined
+  /** Those that a later schedule does not have. */
+  readonly skipped: readonly DroppedTicks[]
+}
+
+/** Upper bound on the comparisons of two schedules. Older ticks count as skipped. */
+const COMPARISONS_MAX = 3_000
+
+/** Returns undefined if there are none. */
+export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks | undefined {
+  const { job, state } = view
+  const earlier = job.value.times?.earlier
+  if (earlier === undefined || (state && !isOlderThanSchedule(state, job))) return undefined
+  // The step that wrote the counter has handled the schedules before its own.
+  const first = earlier.findLastIndex(({ revision }) => revision <= (state?.modRevision ?? -1))
+  const shared = new Set<number>()
+  const skipped = earlier.flatMap((one, i) => {
+    const isOwn = earlier.slice(i).every((later) => hasLane(later, view))
+    if (i < first || !isOwn || (state?.value.ticks ?? 0) >= one.runsMax!) return []
+    const isCounted = state !== undefined && (i === first || one.runAtMs === undefined)
+    const afterMs = Math.max(one.sinceMs, isCounted ? state.value.lastMs : 0)
+    const beforeMs = Math.min(one.untilMs, wallMs) + 1
+    const ticks = createDueTicks(view, one)
+    const between = earlier
+      .slice(i + 1)
+      .map((later) => createTicks({ ...later, name: job.value.name }))
+    const both = (view.isAbandoned ? [] : listShared(ticks, job.ticks, afterMs, beforeMs)).filter(
+      (ms) => between.every((later) => hasTick(later, ms)),
+    )
+    // A single time in the past is due under the current schedule itself.
+    for (const ms of both) if (ms <= job.value.sinceMs) shared.add(ms)
+    return summarizeTicks(exclude(ticks, new Set(both)), afterMs, beforeMs, 'rescheduled') ?? []
+  })
+  if (shared.size + skipped.length === 0) return undefined
+  return {
+    ...catchUp(
+      view,
+      [...shared].sort((a, b) => a - b),
+      wallMs,
+    ),
+    skipped,
+  }
+}
+
+/** An unused lane loses its counter, and then nothing shows which of its ticks have run. */
+function hasLane({ nodes = 1 }: EarlierSchedule, { id: { lane }, state }: LaneView): boolean {
+  if (nodes === 1 || lane === '') return nodes === 1 && lane === ''
+  return state !== undefined && (nodes === 'all' || Number(lane) < nodes)
+}
+
+function createDueTicks({ job, pauses }: LaneView, schedule: EarlierSchedule): Ticks {
+  const earlier = { ...schedule, name: job.value.name }
+  const periods = listDroppingPeriods(earlier, pauses)
+  for (const pause of pauses)
+    if (pause?.value.paused && !isSingle(earlier))
+      periods.push([pause.value.atMs, schedule.untilMs])
+  return excludePeriods(createTicks(earlier), periods)
+}
+
+/** Lists the times between two others that are ticks of both schedules, newest first. */
+function listShared(a: Ticks, b: Ticks, afterMs: number, beforeMs: number): number[] {
+  const shared: number[] = []
+  for (let i = 0; i < COMPARISONS_MAX; i++) {
+    const ms = a.previous(beforeMs)
+    const otherMs = ms === undefined ? undefined : b.previous(ms + 1)
+    if (otherMs === undefined || otherMs <= afterMs) break
+    if (otherMs === ms) shared.push(ms)
+    beforeMs = otherMs === ms ? ms : otherMs + 1
+  }
+  return shared
+}
+
+function exclude(ticks: Ticks, times: ReadonlySet<number>): Ticks {
+  const skip = (method: keyof Ticks) => (fromMs: number) => {
+    let ms = ticks[method](fromMs)
+    while (ms !== undefined && times.has(ms)) ms = ticks[method](ms)
+    return ms
+  }
+  return { next: skip('next'), previous: skip('previous') }
+}
+
+function catchUp({ job }: LaneView, times: readonly number[], wallMs: number) {
+  const ticks: Ticks = {
+    next: (afterMs) => times.find((ms) => ms > afterMs),
+    previous: (beforeMs) => times.findLast((ms) => ms < beforeMs),
+  }
+  // The wait for jitter ends with the change, and has not made the ticks late.
+  const nowMs = Math.max(times.at(-1) ?? 0, wallMs - (job.value.jitterMs ?? 0))
+  const due = checkMissedTicks({ ...job, value: { ...job.value, jitterMs: 0 }, ticks }, 0, nowMs)
+  if (typeof due === 'number') return { toRun: [], missed: undefined }
+  return { toRun: times.filter((ms) => ms >= due.tickMs!), missed: due.dropped }
+}
