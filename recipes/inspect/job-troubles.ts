@@ -11,6 +11,7 @@ import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import type { LiveIndex } from '../cron/store/live-index.js'
 import { listDroppingPeriods, PERIODS_MAX } from '../cron/store/pause-record.js'
 import { isOwed, isSharedLane } from '../cron/store/placement.js'
+import { createTicks } from '../cron/store/ticks.js'
 import type { JobSummary } from './summaries.js'
 
 /** How far ahead the last handled tick may be, as between clocks that nearly agree. */
@@ -67,19 +68,30 @@ function findStrandedRun(index: LiveIndex, name: string, nowMs: number): Trouble
   return latest
 }
 
-/** Lists the ticks of the current schedule that came due in pauses. No step stores them. */
+/** Lists the ticks that came due in pauses, under the schedules that the job keeps. No step stores them. */
 export function listPausedTicks(index: LiveIndex, name: string, nowMs: number): DroppedTicks[] {
-  const { ticks, value: job } = index.jobs.get(name)!
-  if (job.schedule === undefined) return []
-  return index.pausesFor(name).flatMap((stored) => {
-    if (stored === undefined) return []
-    const { paused, atMs } = stored.value
-    const ended = listDroppingPeriods(job, [stored])
-    // The oldest period may be several merged ones, and one from 1970 has an unknown start.
-    const exact = ended.slice(1 - PERIODS_MAX).filter(([fromMs]) => fromMs > 0)
-    return [...exact, ...(paused && !isSingle(job) ? [[atMs, nowMs] as const] : [])].flatMap(
-      ([fromMs, toMs]) =>
-        summarizeTicks(ticks, Math.max(fromMs, job.sinceMs), toMs + 1, 'paused') ?? [],
-    )
+  const { value } = index.jobs.get(name)!
+  const schedules = [
+    ...(value.times?.earlier ?? []),
+    { ...value, untilMs: Number.POSITIVE_INFINITY },
+  ]
+  return schedules.flatMap((schedule) => {
+    if (schedule.schedule === undefined) return []
+    const job = { ...schedule, name }
+    return index.pausesFor(name).flatMap((stored) => {
+      if (stored === undefined) return []
+      const { paused, atMs } = stored.value
+      // The oldest period may be several merged ones, and one from 1970 has an unknown start.
+      const ended = listDroppingPeriods(job, [stored]).slice(1 - PERIODS_MAX)
+      const periods = ended.filter(([fromMs]) => fromMs > 0)
+      if (paused && !isSingle(job)) periods.push([atMs, nowMs])
+      return periods.flatMap(([fromMs, toMs]) => {
+        const untilMs = Math.min(toMs, job.untilMs)
+        return (
+          summarizeTicks(createTicks(job), Math.max(fromMs, job.sinceMs), untilMs + 1, 'paused') ??
+          []
+        )
+      })
+    })
   })
 }

@@ -13,6 +13,7 @@ import { spellJob } from '../cron/store/job-names.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, parseJobKey, parseLaneName, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
+import { addLostRuns, listLostRuns } from '../cron/store/lost-runs.js'
 import { listDroppingPeriods } from '../cron/store/pause-record.js'
 import { listNodeRanges } from '../cron/store/read-group.js'
 import type { RunRecord } from '../cron/store/records.js'
@@ -141,7 +142,10 @@ export class JobReader {
       parseRun(kv, spell(found)).map((row) => ({ row, revision: kv.modRevision }))
     const runs = items.flatMap(parseRow)
     const mark = await readRepairs(this.#reader, toKeys(path), job, [...runs, ...dropped], parseRow)
-    return { items: runs.map(mark), next, dropped: dropped.map(mark) }
+    const lost = (await this.#readLost(found))
+      .filter(({ scheduledMs }) => scheduledMs >= fromMs! && !(scheduledMs >= toMs!))
+      .filter(({ outcome }) => passesFilter(slice, outcome))
+    return { items: addLostRuns(runs.map(mark), lost), next, dropped: dropped.map(mark) }
   }
 
   /** Returns the ticks of the whole history that did not run. */
@@ -151,10 +155,12 @@ export class JobReader {
 
   /** Returns a run of the history or one whose failure stands, by its {@link toRowId}. */
   async findRun(name: string, id: string): Promise<RunRecord | undefined> {
-    const { path, job } = await this.#resolve(name)
-    const { kvs } = await this.#reader.read(toKeys(path).historyPrefix(job) + id)
-    const run = kvs.flatMap((kv) => parseRun(kv, name))[0] ?? (await this.get(name)).last
-    return run && toRowId(run) === id ? run : undefined
+    const found = await this.#resolve(name)
+    const { kvs } = await this.#reader.read(toKeys(found.path).historyPrefix(found.job) + id)
+    const runs = kvs.flatMap((kv) => parseRun(kv, name))
+    const others =
+      runs.length > 0 ? [] : [...(await this.#readLost(found)), (await this.get(name)).last]
+    return [...runs, ...others].find((run) => run && toRowId(run) === id)
   }
 
   /**
@@ -195,6 +201,15 @@ export class JobReader {
   async openJob(name: string) {
     const found = await this.#resolve(name)
     return { cron: this.#open(found.path), job: spell(found), name: this.#toName(found) }
+  }
+
+  async #readLost(found: FoundJob): Promise<RunRecord[]> {
+    const keys = toKeys(found.path)
+    const ranges = [...keys.openRunsOf(found.job), ...keys.markersOf(found.job)]
+    const read = await this.#reader.readMany(ranges.map((range): Read => [range, RECORDS]))
+    const index = new LiveIndex(keys)
+    for (const kv of [found.kv, ...read.flatMap(({ kvs }) => kvs)]) index.put(kv)
+    return listLostRuns(index, found.job).map((run) => ({ ...run, job: spell(found) }))
   }
 
   async #readDropped({ path, job, kv }: FoundJob): Promise<StoredRow<DroppedRow>[]> {
@@ -285,7 +300,12 @@ export class JobReader {
       const job = index.jobs.get(found.job)!
       const standing = findStanding(toKeys(found.path), index, job, stored!.kvs, newest!.kvs)
       const missed = standing.missed && { missed: standing.missed }
-      const run = pickLastRun(standing, newest!.kvs.flatMap((kv) => parseRun(kv, found.job))[0])
+      const lost = listLostRuns(index, found.job).filter(isRepairable)
+      const [failure] = addLostRuns(standing.failure ? [standing.failure] : [], lost)
+      const run = pickLastRun(
+        { ...standing, failure },
+        newest!.kvs.flatMap((kv) => parseRun(kv, found.job))[0],
+      )
       const last = run && { ...run, job: info.job.name }
       // Against the current time, every job of an old revision would seem late.
       const overdueMs =

@@ -12,7 +12,8 @@ import {
 import { DEFAULTS } from './job.js'
 import { createRemoveOps } from './job-store.js'
 import { type CronKeys, runName } from './keys.js'
-import type { IndexedJob, LiveIndex } from './live-index.js'
+import { type IndexedJob, LiveIndex } from './live-index.js'
+import { addLostRuns, listLostRuns } from './lost-runs.js'
 import { type RunRecord, runCodec } from './records.js'
 import { findStanding, listStandingReads } from './standing.js'
 
@@ -47,6 +48,9 @@ export interface PruneResult {
 /** Upper bound on the runs of one job that a request examines. */
 export const PRUNED_RUNS_MAX = 32
 
+/** Upper bound on the oldest open runs in which a read of the history looks for lost ones. */
+const OPEN_RUNS_MAX = 200
+
 const FOREVER = Number.POSITIVE_INFINITY
 /** Upper bound on the keys of a standing that one request changes, within the limits of etcd. */
 const UPDATES_MAX = 32
@@ -66,8 +70,24 @@ export async function readHistory(
   { limit, ...options }: RequestOptions & { readonly limit: number },
 ): Promise<RunRecord[]> {
   const newest = { sort: 'key', order: 'descending', limit } as const
-  const { kvs } = await client.kv.getAll(keys.historyPrefix(job), { ...options, ...newest })
-  return kvs.map((kv) => kv.decode(runCodec))
+  const { responses } = await client
+    .txn()
+    .then(op.get({ prefix: keys.historyPrefix(job) }, newest), ...createOpenRunReads(keys, job))
+    .commit(options)
+  const [history, ...live] = responses as RangeResult[]
+  const index = new LiveIndex(keys)
+  for (const { kvs } of live) for (const kv of kvs) index.put(kv)
+  return addLostRuns(
+    history!.kvs.map((kv) => kv.decode(runCodec)),
+    listLostRuns(index, job),
+  ).slice(0, limit)
+}
+
+function createOpenRunReads(keys: CronKeys, job: string): Op[] {
+  return [
+    ...[keys.job(job), ...keys.markersOf(job)].map((range) => op.get(range)),
+    ...keys.openRunsOf(job).map((range) => op.get(range, { limit: OPEN_RUNS_MAX })),
+  ]
 }
 
 /**

@@ -4,6 +4,7 @@ import type { CronJob, JobRecord } from './job.js'
 import { spellJob } from './job-names.js'
 import { computeCountedUpToMs } from './job-times.js'
 import type { LiveIndex } from './live-index.js'
+import { isRepeatedAfterLoss } from './lost-runs.js'
 import type { MarkerRecord } from './records.js'
 
 /** An active run. */
@@ -76,7 +77,12 @@ export function createJobInfo(index: LiveIndex, name: string, nowMs: number): Jo
       counters[id.lane] = { lastMs: state.value.lastMs, ticks, skipped, missed }
       lastMs = Math.max(lastMs, computeCountedUpToMs({ job, state, floorMs: job.value.sinceMs }))
     }
-    for (const { value } of openRuns.values()) if (value.phase === 'waiting') waiting++
+    for (const { value } of openRuns.values())
+      if (
+        value.phase === 'waiting' ||
+        (!markers.has(value.run) && isRepeatedAfterLoss(job.value, value))
+      )
+        waiting++
     for (const [run, { value, createRevision: fencingToken }] of markers) {
       const { by: _by, ...mark } = value
       // The run of a removed job has no record, but its name starts with the time.

@@ -23,8 +23,9 @@ import { markHidden } from '../../core/stored-secrets.js'
 import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
+import { createOrphanRunRecord } from '../store/lost-runs.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
-import { isRequested, noteData } from '../store/records.js'
+import { isRequested } from '../store/records.js'
 import { createStandingOps, toMissed } from '../store/standing.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
@@ -181,20 +182,4 @@ export function createHistoryOps(
     op.put(context.keys.history(record, record.run), JSON.stringify(markHidden(record))),
     ...ops,
   ]
-}
-
-function createOrphanRunRecord(
-  open: OpenRunRecord,
-  outcome: RunRecord['outcome'],
-  marker: StoredRecord<MarkerRecord> | undefined,
-): RunRecord {
-  const { job, lane, run, scheduledMs, cause, attempt, startedMs = open.dueMs } = open
-  return {
-    endedMs: startedMs,
-    node: open.node ?? '',
-    fencingToken: marker?.createRevision ?? 0,
-    ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
-    ...noteData(open),
-    ...(outcome === 'cancelled' && open.error !== undefined && { error: open.error }),
-  }
 }

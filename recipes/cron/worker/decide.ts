@@ -16,9 +16,10 @@
 
 import { startsWhilePaused, waitsWhileRunning } from '../store/call-table.js'
 import type { DroppedTicks } from '../store/dropped-ticks.js'
-import { DEFAULTS, getRecover, isSingle } from '../store/job.js'
+import { DEFAULTS, isSingle } from '../store/job.js'
 import { computeCountedUpToMs } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
+import { isRepeatedAfterLoss } from '../store/lost-runs.js'
 import { listDroppingPeriods, listPeriods } from '../store/pause-record.js'
 import { isOwed } from '../store/placement.js'
 import {
@@ -41,9 +42,6 @@ import {
 import type { Decision, EndedRun, LaneView, Step } from './step.js'
 
 type OpenRun = StoredRecord<OpenRunRecord>
-
-/** How often a run may lose its node before the run is recorded as lost. */
-export const LOSSES_MAX = 10
 
 const FOREVER = Number.POSITIVE_INFINITY
 
@@ -103,14 +101,13 @@ function findChangeStep(view: LaneView, wallMs: number): Step | undefined {
 }
 
 function findOrphanStep(view: LaneView, wallMs: number): Step | undefined {
-  const recover = getRecover(view.job.value)
   const { windowMs = DEFAULTS.windowMs } = view.job.value
   for (const open of view.openRuns) {
     const { phase, run, attempt, losses, scheduledMs, node: _node, ...rest } = open.value
     if (view.markers.has(run)) continue
     if (open.value.isCancelled) return createEndStep(view, open, 'cancelled')
     if (phase !== 'running') continue
-    if (recover === 'mark-lost' || losses >= LOSSES_MAX) return createEndStep(view, open, 'lost')
+    if (!isRepeatedAfterLoss(view.job.value, open.value)) return createEndStep(view, open, 'lost')
     if (mayStart(view, open)) {
       const retryFields = { attempt: attempt + 1, losses: losses + 1, dueMs: wallMs } as const
       const next = { ...rest, run, scheduledMs, phase: 'waiting', ...retryFields } as const

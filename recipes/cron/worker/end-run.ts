@@ -14,13 +14,13 @@ import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { markHidden } from '../../core/stored-secrets.js'
 import { isUnrecoverable } from '../../queue/errors.js'
 import { openRunCodec } from '../store/codecs.js'
-import { DEFAULTS, getAttemptsMax, getRecover, type JobRecord } from '../store/job.js'
+import { DEFAULTS, getAttemptsMax, type JobRecord } from '../store/job.js'
+import { isRepeatedAfterLoss } from '../store/lost-runs.js'
 import { createPauseRecord } from '../store/pause-record.js'
 import { isSharedLane } from '../store/placement.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
 import { createHistoryOps } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
-import { LOSSES_MAX } from './decide.js'
 import type { Run } from './run.js'
 
 /** Result of a run. */
@@ -111,7 +111,7 @@ async function commitEnd(
 /** Applies `recover: 'rerun'` to an attempt that an outage has made fail. */
 function createRerun(job: JobRecord, run: Run, { endedMs }: RunRecord) {
   const { attempt, losses } = run.open
-  if (getRecover(job) !== 'rerun' || losses >= LOSSES_MAX || !run.isOutageFailure) return undefined
+  if (!isRepeatedAfterLoss(job, run.open) || !run.isOutageFailure) return undefined
   return { ...toWaitingRun(run.open), attempt: attempt + 1, losses: losses + 1, dueMs: endedMs }
 }
 
@@ -126,7 +126,7 @@ export function willRunAgain({ index }: ClaimContext, run: Run): boolean | undef
   const record = index.findLane(open)?.openRuns.get(open.run)
   if (record?.value.isCancelled) return false
   const isRepeated = run.isLost
-    ? record !== undefined && getRecover(stored.value) === 'rerun' && open.losses < LOSSES_MAX
+    ? record !== undefined && isRepeatedAfterLoss(stored.value, open)
     : isRepeatedAfterClose(job)
   const isTaken = isSharedLane(stored.value, index.placement.assign(stored.value), open.lane)
   return isRepeated && !isTaken ? undefined : isRepeated

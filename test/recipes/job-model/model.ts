@@ -69,6 +69,7 @@ export class Model {
     const ticks = this.listTicks(this.nowMs, nowMs)
     const isSingle = typeof this.#when === 'number'
     if (!this.isPaused || isSingle) this.#due.push(...ticks)
+    else this.#drop('paused', ticks.length)
     if (ticks.length > 0)
       [this.#isDueInPause, this.#isTriggered] = [isSingle && this.isPaused, false]
     this.nowMs = nowMs
@@ -129,10 +130,16 @@ export class Model {
 
   /** Returns what a user sees, which includes the runs of a killed instance. */
   describe() {
-    const lost = this.#orphans.filter((run) => !this.#isRepeated(run) && !run.isCancelled)
-    const times = [this.failureMs ?? [], lost.map(({ scheduledMs }) => scheduledMs)].flat()
+    const lost = this.#orphans.filter((run) => !this.#isRepeated(run))
+    const times = [
+      this.failureMs ?? [],
+      ...lost.map((run) => (run.isCancelled ? [] : run.scheduledMs)),
+    ].flat()
     return {
-      rows: [...this.rows, ...lost.map((run) => `${toText(run)} lost`)],
+      rows: [
+        ...this.rows,
+        ...lost.map((run) => `${toText(run)} ${run.isCancelled ? 'cancelled' : 'lost'}`),
+      ],
       waiting: this.waiting.length + this.#orphans.filter(this.#isRepeated).length,
       failureMs: times.length > 0 ? Math.max(...times) : undefined,
     }
@@ -199,7 +206,7 @@ export class Model {
   #handleTick(): boolean {
     if (this.isPaused || this.#isOver || this.#due.length === 0) return false
     if (this.#isDueInPause && this.#isTriggered) {
-      this.#due = []
+      this.#drop('paused', this.#due.splice(0).length)
       return true
     }
     const { overlap, catchUp } = this.#options

@@ -40,6 +40,8 @@ class World {
   #skippedMs = 0
   #retryAtMs = 0
   #backfills = 0
+  #pauses = 0
+  #changes = 0
   #unhandledChanges = 0
   readonly #calls: string[] = []
   /** End the active runs, oldest first. */
@@ -122,6 +124,7 @@ class World {
       }
       case 'pause':
         model.pause()
+        this.#pauses++
         return sim.settle(cron.pause({ job: 'job' }))
       case 'resume':
         model.isPaused = false
@@ -131,6 +134,7 @@ class World {
       case 'change':
         // A record keeps four earlier schedules.
         if (instance === undefined && ++this.#unhandledChanges > 4) return
+        this.#changes++
         this.#when = this.#toWhen(when)
         return this.#store()
       case 'remove':
@@ -238,7 +242,6 @@ class World {
   async #compare(): Promise<void> {
     const model = this.#model
     expect(this.#calls).toEqual(model.calls)
-    if (!model.isUp) return
     const { rows, waiting, failureMs } = model.describe()
     const job = await this.#sim.settle(this.#inspector.job('orders/job'))
     const problems = findJobProblems(job, this.#nowMs).filter((one) => one !== false)
@@ -251,8 +254,12 @@ class World {
     const { items, dropped } = await this.#readRows()
     expect(items.map((run) => `${toText(run)} ${run.outcome}`).sort()).toEqual(rows.sort())
     const counts: Record<string, number> = {}
-    for (const { cause, count } of dropped)
-      if (cause !== 'paused') counts[cause] = (counts[cause] ?? 0) + count
-    expect(counts).toEqual(model.dropped)
+    for (const { cause, count } of dropped) counts[cause] = (counts[cause] ?? 0) + count
+    // The rows of pauses last for seven pauses and four changes.
+    const forgotten = (this.#pauses > 7 || this.#changes > 4) && { paused: 0 }
+    expect({ ...counts, ...forgotten }).toEqual({ ...model.dropped, ...forgotten })
+    expect((await this.#sim.settle(this.#cron.history('job', { limit: 1_000 }))).length).toBe(
+      rows.length,
+    )
   }
 }
