@@ -10,7 +10,7 @@ import { createTicks, listUpcomingTicks } from '../../recipes/cron/store/ticks.j
 import { JobReader } from '../../recipes/inspect/jobs.js'
 import { Reader } from '../../recipes/inspect/reader.js'
 import type { HistoryPage, JobSummary } from '../../recipes/inspect/summaries.js'
-import { countOf, warnIfSkipped } from '../../recipes/inspect/wording.js'
+import { countOf, describeRerun, warnIfSkipped } from '../../recipes/inspect/wording.js'
 import { type Context, checkPast, toPage } from './context.js'
 import type { Params } from './params.js'
 
@@ -43,7 +43,8 @@ export const queries = {
     const rows = await readJobs(context).listDropped(params.text('name'))
     const count = (outcome: string) =>
       rows.reduce(
-        (sum, row) => sum + (DROP_CAUSES[row.cause].outcome === outcome ? row.count : 0),
+        (sum, row) =>
+          sum + (DROP_CAUSES[row.cause].outcome === outcome && !row.isRepaired ? row.count : 0),
         0,
       )
     return {
@@ -111,8 +112,7 @@ export const actions = {
   },
 
   async rerunJob({ inspector, request }: Context, params: Params) {
-    const { name, runs } = await inspector.rerun(params.text('name'), params.text('id'), request)
-    return `Requested ${countOf(runs, 'run')} of '${name}'.`
+    return describeRerun(await inspector.rerun(params.text('name'), params.text('id'), request))
   },
 
   async pauseJob(context: Context, params: Params) {

@@ -231,7 +231,7 @@ export class Inspector {
     return new JobReader(this.#read(name, options, REQUEST_NAMES)).openJob(name)
   }
 
-  /** @internal Runs a failed or missed row of a job's history again. */
+  /** @internal Runs what is left of a failed, missed or skipped row of a job's history. */
   async rerun(name: string, id: string, options: RequestOptions = {}) {
     const jobs = new JobReader(this.#read(name, options, REQUEST_NAMES))
     const [opened, row] = await Promise.all([jobs.openJob(name), jobs.getRepairable(name, id)])

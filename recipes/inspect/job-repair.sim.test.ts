@@ -39,6 +39,24 @@ test('a rerun runs exactly the missed ticks, and repairs their row', async () =>
   expect((await sim.failure(inspector.rerun('work', 'other'))).code).toBe('not-found')
 })
 
+test('a row of paused ticks is repaired once, also after its runs have left the history', async () => {
+  const a = await sim.startNode('a', { work: 0 })
+  const inspector = new Inspector(a.worker.client)
+  await sim.put(a, { name: 'work', schedule: '@every 50ms', historyMax: 5 })
+  await sim.settle(a.cron.pause({ job: 'work' }))
+  await sim.run(10_000)
+  await sim.put(a, { name: 'work', historyMax: 5 })
+  await sim.settle(a.cron.resume({ job: 'work' }))
+  const row = (await sim.settle(inspector.runs('work'))).dropped[0]!
+  for (const runs of [row.count, 0]) {
+    expect(await sim.settle(inspector.rerun('work', toRowId(row)))).toMatchObject({ runs })
+    await sim.run(5_000)
+  }
+  const { items, dropped } = await sim.settle(inspector.runs('work'))
+  expect([sim.calls.length, items.length < 20]).toEqual([row.count, true])
+  expect([row.count >= 200, dropped]).toEqual([true, [{ ...row, isRepaired: true }]])
+})
+
 test('a rerun has the data of its trigger, and is refused if the history lacks that', async () => {
   const a = sim.createNode('a')
   const { client } = a.worker

@@ -17,6 +17,7 @@ import { addLostRuns, listLostRuns } from '../cron/store/lost-runs.js'
 import { listDroppingPeriods } from '../cron/store/pause-record.js'
 import { listNodeRanges } from '../cron/store/read-group.js'
 import type { RunRecord } from '../cron/store/records.js'
+import type { StoredRow } from '../cron/store/repairs.js'
 import { FAILURES, isRepairable, toRowId } from '../cron/store/rows.js'
 import { findStanding, listStandingReads, type Standing } from '../cron/store/standing.js'
 import {
@@ -28,12 +29,12 @@ import {
   type Slice,
   toFiltered,
 } from './catalog.js'
-import { readRepairs, type StoredRow } from './job-history.js'
+import { readRepairs } from './job-history.js'
 import { findTroubles, listPausedTicks } from './job-troubles.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
 import { createValueTest, type Recognize, searchPaths } from './search.js'
-import type { CronGroupSummary, JobSummary } from './summaries.js'
+import type { CronGroupSummary, HistoryPage, JobSummary } from './summaries.js'
 
 /** A job's record, and the path of its group. */
 interface FoundJob {
@@ -141,7 +142,7 @@ export class JobReader {
     const parseRow = (kv: KeyValue) =>
       parseRun(kv, spell(found)).map((row) => ({ row, revision: kv.modRevision }))
     const runs = items.flatMap(parseRow)
-    const mark = await readRepairs(this.#reader, toKeys(path), job, [...runs, ...dropped], parseRow)
+    const mark = await readRepairs(this.#reader, toKeys(path), job, [...runs, ...dropped])
     const lost = (await this.#readLost(found))
       .filter(({ scheduledMs }) => scheduledMs >= fromMs! && !(scheduledMs >= toMs!))
       .filter(({ outcome }) => passesFilter(slice, outcome))
@@ -149,8 +150,10 @@ export class JobReader {
   }
 
   /** Returns the ticks of the whole history that did not run. */
-  async listDropped(name: string): Promise<DroppedRow[]> {
-    return (await this.#readDropped(await this.#resolve(name))).map(({ row }) => row)
+  async listDropped(name: string): Promise<HistoryPage['dropped']> {
+    const found = await this.#resolve(name)
+    const rows = await this.#readDropped(found)
+    return rows.map(await readRepairs(this.#reader, toKeys(found.path), found.job, rows))
   }
 
   /** Returns a run of the history or one whose failure stands, by its {@link toRowId}. */
@@ -164,21 +167,26 @@ export class JobReader {
   }
 
   /**
-   * Returns the failed or missed row with this {@link toRowId}.
+   * Returns the failed, missed or skipped row with this {@link toRowId}.
    *
    * @throws {ConclaveError} `not-found`.
    */
-  async getRepairable(name: string, id: string): Promise<RunRecord | DroppedRow> {
-    const [run, dropped, { missed }] = await Promise.all([
+  async getRepairable(name: string, id: string): Promise<StoredRow> {
+    const found = await this.#resolve(name)
+    const [run, { kvs }, dropped, { missed }] = await Promise.all([
       this.findRun(name, id),
-      this.listDropped(name),
+      this.#reader.read(toKeys(found.path).historyPrefix(found.job) + id),
+      this.#readDropped(found),
       this.get(name),
     ])
-    const row = [run, ...dropped, missed].find((one) => one && toRowId(one) === id)
-    if (row !== undefined && isRepairable(row)) return row
+    // A failure that is not in the history stands now, so nothing has repaired it yet.
+    const runs = run ? [{ row: run, revision: kvs[0]?.modRevision ?? this.#reader.revision }] : []
+    const rows = [...runs, ...dropped, ...(missed ? [{ row: missed, revision: 0 }] : [])]
+    const stored = rows.find(({ row }) => toRowId(row) === id)
+    if (stored !== undefined && isRepairable(stored.row)) return stored
     throw new ConclaveError(
       'not-found',
-      `The job '${name}' has no failed or missed run '${id}'. 'conclave cron history' lists its runs.`,
+      `The job '${name}' has no failed, missed or skipped run '${id}'. 'conclave cron history' lists its runs.`,
     )
   }
 
@@ -231,7 +239,7 @@ export class JobReader {
         const ticks = toDroppedTicks(parseValue(one))
         const { lane } = parseLaneName(one.keyString.slice(keys.droppedPrefix(job).length))
         return ticks
-          ? [{ row: { ...ticks, ...(lane && { lane }) }, revision: one.modRevision }]
+          ? [{ row: { ...ticks, ...(lane && { lane }) }, revision: one.createRevision }]
           : []
       })
     const paused = listPausedTicks(index, job, (await this.#reader.findNowMs()) ?? 0)

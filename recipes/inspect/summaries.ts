@@ -142,7 +142,7 @@ export interface HistoryPage extends InspectorPage<RunRecord & Repair> {
   readonly dropped: readonly (DroppedRow & Repair)[]
 }
 
-/** Whether a failed or missed row of a history has been made up for. */
+/** Whether a failed, missed or skipped row of a history has been made up for. */
 export interface Repair {
   /** Set if a run has succeeded since for each of its scheduled times. */
   readonly isRepaired?: true

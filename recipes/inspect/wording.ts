@@ -53,6 +53,13 @@ export function describeDropped(
   return `${ticks} ${DROP_CAUSES[cause].outcome}, because ${DROP_CAUSES[cause].reason}.`
 }
 
+/** Says what a request for a repair has done. */
+export function describeRerun({ name, runs }: { name: string; runs: number }): string {
+  return runs > 0
+    ? `Requested ${countOf(runs, 'run')} of '${name}'.`
+    : `Nothing to run: each time of that row of '${name}' has succeeded, waits or is running.`
+}
+
 /** Puts the series of dropped ticks between the runs of a history, newest first. */
 export function mergeHistory<
   Run extends { readonly scheduledMs: number },

@@ -149,6 +149,33 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       expect(await nodes[0]!.history('sync')).toHaveLength(3)
     })
 
+    test('repairs a row of 200 paused ticks once, also after its runs have left the history', async () => {
+      const ticks: number[] = []
+      const gate = Promise.withResolvers<void>()
+      const cron = createCron('bills').handle(
+        'send',
+        ({ scheduledMs }) => ticks.push(scheduledMs) && gate.promise,
+      )
+      await cron.put({ name: 'send', historyMax: 5 })
+      await cron.pause({ job: 'send' })
+      const startMs = Date.now() + 2_000
+      const endMs = startMs + 200
+      await cron.put({ name: 'send', schedule: '@every 1ms', startMs, endMs, historyMax: 5 })
+      await cron.start()
+      const page = await open('cron?name=bills/send')
+      for (const text of ['Requested 200 runs', 'Nothing to run']) {
+        await press(findRow(page, 'Runs', '200 missed'), 'Run again')
+        await confirm(page, 'Run again')
+        await page.getByText(text).waitFor()
+      }
+      gate.resolve()
+      await findRow(page, 'Runs', '200 missed', 'repaired').waitFor()
+      await waitFor('the pruning', async () => (await cron.history('send')).length < 20)
+      const [row] = (await shop().inspector.runs('bills/send')).dropped
+      expect([row, ticks.length]).toMatchObject([{ isRepaired: true }, 200])
+      await cron.remove('send')
+    })
+
     test('backfills a period, pages the history, and removes the job', async () => {
       const cron = createCron('archive').handle('hourly', () => {})
       await cron.put({ name: 'hourly', schedule: '@hourly' })

@@ -7,8 +7,10 @@ import {
   countOf,
   DROP_CAUSES,
   type DroppedTicks,
+  describeRerun,
   formatSpan,
   formatWhen,
+  isRepair,
   isRepairable,
   type JobSummary,
   mergeHistory,
@@ -48,7 +50,7 @@ const RUNS: Columns<RunRecord> = {
   TOOK: ({ startedMs, endedMs, fencingToken }) =>
     fencingToken === 0 ? undefined : formatSpan(endedMs - startedMs),
   OUTCOME: ({ outcome }) => outcome,
-  CAUSE: ({ cause }) => cause,
+  CAUSE: (run) => (isRepair(run) ? 'repair' : run.cause),
   ATTEMPT: ({ attempt }) => attempt,
   NODE: ({ node }) => node,
   ERROR: ({ error = '' }) => shorten(error),
@@ -118,14 +120,14 @@ export async function trigger(inspection: Inspection): Promise<void> {
   )
 }
 
-/** Runs a failed or missed row of a job's history again. */
+/** Repairs a row of a job's history. */
 export async function rerun(inspection: Inspection): Promise<void> {
   const [given, id, ...more] = inspection.args
   if (given === undefined || id === undefined || more.length > 0)
     throw badArguments("expected a job, and an id from the column RERUN of 'conclave cron history'")
   const { name, runs } = await inspection.inspector.rerun(given, id)
-  const text = `Requested ${countOf(runs, 'run')} of '${name}'.`
-  inspection.report({ name, runs }, text, ...(await warnIfIdle(inspection, given)))
+  const notes = runs > 0 ? await warnIfIdle(inspection, given) : []
+  inspection.report({ name, runs }, describeRerun({ name, runs }), ...notes)
 }
 
 /** Cancels every run of a job. */

@@ -15,6 +15,7 @@ import { type CronKeys, runName } from './keys.js'
 import { type IndexedJob, LiveIndex } from './live-index.js'
 import { addLostRuns, listLostRuns } from './lost-runs.js'
 import { type RunRecord, runCodec } from './records.js'
+import { createMarkPruning } from './repairs.js'
 import { findStanding, listStandingReads } from './standing.js'
 
 /** A job whose history is to be pruned. */
@@ -122,12 +123,15 @@ export async function pruneHistories(
     const [oldest, stored, newest] = responses.slice(3 * i, 3 * i + 3) as RangeResult[]
     const { expired, removal, ...result } = planPrune(keys, request, oldest!, wallMs)
     const runs = [...oldest!.kvs.filter((kv) => readRunEnd(kv).isSuccess), ...newest!.kvs]
-    const updates = findStanding(keys, index, job, stored!.kvs, runs).listUpdates()
+    const standing = findStanding(keys, index, job, stored!.kvs, runs)
+    const updates = standing.listUpdates()
     const isUnchanged = [
       compare(job.key).createRevision('=', job.createRevision),
       compare(keys.standingOf(job.value.name)).modRevision('<', revision + 1),
     ]
     const success = [...updates.slice(0, UPDATES_MAX), ...createPruning(keys, job, expired)]
+    if (expired.length > 0)
+      success.push(createMarkPruning(keys, index, job.value.name, standing.missed))
     if (removal !== undefined) writes.push(removal)
     else if (success.length > 0)
       writes.push(op.txn({ compare: updates.length > 0 ? isUnchanged : [], success }))

@@ -8,7 +8,9 @@
  * | `fence` | empty; written to cancel puts of jobs and runs that are still on their way | never |
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `history/<job>@dropped/<time>-<cause>` | ticks that did not run | with the runs after them |
+ * | `history/<job>@dropped/requested` | empty; written by each repair, so that two cannot overlap | by `remove` |
  * | `history/<job>@dropped/standing/<kind>` | how the job stands (standing.ts) | by `remove`; a failure also by a success |
+ * | `history/<job>@dropped/succeeded/<time>@<lane>` | mark of a repaired tick (repairs.ts) | when no row needs it |
  * | `jobs/<job>` | the job | by `remove` |
  * | `members/<node>` | a running node to which jobs are assigned | with its lease |
  * | `members/<node>+<lease>-<n>` | jobs that it has just declared | when its record lists them |
@@ -165,6 +167,16 @@ export class CronKeys {
 
   standing({ job, lane }: LaneId, kind: 'success' | 'failure' | 'missed'): string {
     return this.standingOf(job).prefix + laneName({ job: kind, lane })
+  }
+
+  /** Prefix of the marks of a job's repaired ticks. They follow its standing. */
+  marksPrefix(job: string): string {
+    return `${this.droppedPrefix(job)}succeeded/`
+  }
+
+  /** The key that each request for a repair of the job changes. */
+  lastRepair(job: string): string {
+    return `${this.droppedPrefix(job)}requested`
   }
 
   /** Parses a key in the range {@link live}. Returns undefined if it has any other format. */

@@ -1,5 +1,5 @@
 /**
- * Creates runs that users request: triggers, backfills and repairs.
+ * Creates runs that users request: triggers and backfills.
  *
  * Each run is stored as a waiting run, and the node responsible for the job starts it.
  */
@@ -16,13 +16,12 @@ import { nestOps } from '../../core/commits/nest-ops.js'
 import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { checkOverlap } from './check-job.js'
 import { openRunCodec } from './codecs.js'
-import type { DroppedRow } from './dropped-ticks.js'
 import { DEFAULTS, type OverlapOption } from './job.js'
 import { type CronKeys, type LaneId, runName } from './keys.js'
 import type { IndexedJob } from './live-index.js'
 import { noteNode } from './placement.js'
 import { listNodeRanges, readJob } from './read-group.js'
-import { isRequested, type OpenRunRecord, type RunCause, type RunRecord } from './records.js'
+import type { OpenRunRecord, RunCause } from './records.js'
 import { retryUnknownOutcome } from './requests.js'
 import { compareFence, settlePut } from './unanswered-put.js'
 
@@ -35,7 +34,7 @@ export interface TriggerOptions extends RequestOptions {
 }
 
 /** Maximum number of ticks in a backfill. */
-const BACKFILL_MAX = 1_000
+export const BACKFILL_MAX = 1_000
 /** Upper bounds on one transaction: what `nestOps` can hold, and half of the default request size. */
 const WRITES_MAX = 2_500
 const BYTES_MAX = 768 * 1_024
@@ -97,49 +96,17 @@ export async function backfillRuns(
     )
   const read = await readLanes(client, keys, name, options)
   const ticks = listTicks(read.job, fromMs, toMs)
-  await writeBackfill(client, keys, read, ticks, { ...options, overlap, data })
-  return ticks.length
-}
-
-/**
- * Requests a backfill of exactly the times of a row of the history, in its lane and with its data.
- *
- * @returns the number of times.
- * @throws {ConclaveError} `failed-precondition`: the job no longer has that lane or those ticks,
- *   or the row does not say which data its run had.
- */
-export async function rerunRow(
-  client: Keyspace,
-  keys: CronKeys,
-  name: string,
-  row: RunRecord | DroppedRow,
-  options: RequestOptions,
-): Promise<number> {
-  if ('run' in row && isRequested(row) && row.data === undefined && !row.hasJobData)
-    throw new ConclaveError(
-      'failed-precondition',
-      `The history does not have the data of the run ${row.run}. Trigger the job with that data instead.`,
-    )
-  const read = await readLanes(client, keys, name, options)
-  const lanes = read.lanes.filter(({ lane }) => !row.lane || lane === row.lane)
-  if (lanes.length === 0)
-    throw new ConclaveError(
-      'failed-precondition',
-      `The job no longer has the part '${row.lane}'. Trigger the job instead.`,
-    )
-  const ticks = 'fromMs' in row ? listDroppedTicks(read.job, row) : [row.scheduledMs]
-  const data = 'fromMs' in row ? undefined : row.data
-  await writeBackfill(client, keys, { ...read, lanes }, ticks, { ...options, data })
-  return ticks.length
-}
-
-function listDroppedTicks(job: IndexedJob, { fromMs, toMs, count }: DroppedRow): number[] {
-  const ticks = count === 1 ? [fromMs] : listTicks(job, fromMs - 1, toMs)
-  if (ticks.length === count && ticks[0] === fromMs) return ticks
-  throw new ConclaveError(
-    'failed-precondition',
-    `The job's schedule no longer has exactly these ${count} ticks. Use a backfill instead.`,
+  const backfill = {
+    suffix: randomId(client.random).toString(16),
+    dueMs: client.clock.wall(),
+    overlap,
+    data,
+  }
+  const runs = ticks.flatMap((ms) =>
+    read.lanes.map((lane) => createBackfillRun(read.job, lane, ms, backfill)),
   )
+  await writeAll(client, keys, read, runs, options)
+  return ticks.length
 }
 
 /** Lists the ticks after `fromMs` and up to `toMs`. */
@@ -153,26 +120,34 @@ function listTicks({ ticks }: IndexedJob, fromMs: number, toMs: number): number[
   return times
 }
 
-function writeBackfill(
-  client: Keyspace,
-  keys: CronKeys,
-  { lanes, ...read }: ReadJob & { readonly lanes: readonly LaneId[] },
-  ticks: readonly number[],
-  { overlap = 'buffer-all', data, ...options }: TriggerOptions,
-): Promise<void> {
-  const dueMs = client.clock.wall()
-  const suffix = randomId(client.random).toString(16)
-  const overrides = { overlap, ...(data !== undefined && { data }) }
-  const records = ticks.flatMap((scheduledMs) => {
-    const run = `${runName(scheduledMs)}-${suffix}`
-    const fields = { run, scheduledMs, dueMs, cause: 'backfill' } as const
-    return lanes.map((lane) => ({ ...createWaitingRun(read.job, lane, fields), ...overrides }))
-  })
-  return writeAll(client, keys, read, records, options)
+/** Creates one run of a backfill or a repair. */
+export function createBackfillRun(
+  job: IndexedJob,
+  lane: LaneId,
+  scheduledMs: number,
+  {
+    suffix,
+    dueMs,
+    overlap = 'buffer-all',
+    data,
+  }: { suffix: string; dueMs: number } & Pick<TriggerOptions, 'overlap' | 'data'>,
+): OpenRunRecord {
+  const fields = {
+    run: `${runName(scheduledMs)}-${suffix}`,
+    scheduledMs,
+    dueMs,
+    cause: 'backfill',
+  } as const
+  return { ...createWaitingRun(job, lane, fields), overlap, ...(data !== undefined && { data }) }
 }
 
 /** Reads a job and determines its lanes. The nodes matter only if it runs on several. */
-async function readLanes(client: Keyspace, keys: CronKeys, name: string, options: RequestOptions) {
+export async function readLanes(
+  client: Keyspace,
+  keys: CronKeys,
+  name: string,
+  options: RequestOptions,
+) {
   let { job, index, revision } = await readJob(client, keys, name, options)
   if ((job.value.nodes ?? DEFAULTS.nodes) !== 1)
     ({ job, index, revision } = await readJob(client, keys, name, options, listNodeRanges(keys)))
@@ -205,32 +180,47 @@ function createWaitingRun(
 interface ReadJob {
   readonly job: IndexedJob
   readonly revision: number
-}
-
-/** Writes waiting runs: in one transaction, unless they exceed its bounds. */
-async function writeAll(
-  client: Keyspace,
-  keys: CronKeys,
-  { job, revision }: ReadJob,
-  records: readonly OpenRunRecord[],
-  options: RequestOptions,
-): Promise<void> {
-  const [first] = records
-  if (first === undefined) return
-  const bytes = Buffer.byteLength(keys.openRun(first, first.run) + openRunCodec.encode(first))
-  const size = Math.max(1, Math.min(WRITES_MAX, Math.floor(BYTES_MAX / bytes)))
-  for (let i = 0; i < records.length; i += size)
-    revision = await writePart(client, keys, { job, revision }, records.slice(i, i + size), options)
+  /** A key that must not have changed since, and that the write changes. */
+  readonly guard?: string
 }
 
 /**
- * Writes runs exactly once, and returns the revision. After a lost response, their keys prove
+ * Writes waiting runs: in one transaction, unless they exceed its bounds.
+ *
+ * @returns the number of written runs, which is lower only if the guard has changed.
+ */
+export async function writeAll(
+  client: Keyspace,
+  keys: CronKeys,
+  read: ReadJob,
+  records: readonly OpenRunRecord[],
+  options: RequestOptions,
+): Promise<number> {
+  const [first] = records
+  if (first === undefined) return 0
+  const bytes = Buffer.byteLength(keys.openRun(first, first.run) + openRunCodec.encode(first))
+  const size = Math.max(1, Math.min(WRITES_MAX, Math.floor(BYTES_MAX / bytes)))
+  for (let i = 0, { revision } = read; i < records.length; i += size) {
+    revision = await writePart(
+      client,
+      keys,
+      { ...read, revision },
+      records.slice(i, i + size),
+      options,
+    )
+    if (revision === 0) return i
+  }
+  return records.length
+}
+
+/**
+ * Writes runs exactly once, and returns the revision, or 0 if the guard has changed. After a lost response, their keys prove
  * nothing: a run may have ended or been skipped without leaving a history.
  */
 function writePart(
   client: Keyspace,
   keys: CronKeys,
-  { job, revision: readRevision }: ReadJob,
+  { job, revision: readRevision, guard }: ReadJob,
   records: readonly OpenRunRecord[],
   options: RequestOptions,
 ): Promise<number> {
@@ -239,6 +229,7 @@ function writePart(
     text: openRunCodec.encode(one),
   }))
   const first = { ...puts[0]!, fence: keys.fence, readRevision }
+  const guards = guard === undefined ? [] : [guard]
   const what = `more runs of the job '${job.value.name}'`
   return retryUnknownOutcome(client, options, async (request, isRetry) => {
     const putRevision = isRetry ? await settlePut(client, first, request) : undefined
@@ -246,14 +237,17 @@ function writePart(
     for (let conflicts = 0; conflicts < CONFLICTS_MAX; conflicts++) {
       const result = await markBacklog(client.txn(), keys.openPrefix)
         .if(compare(job.key).createRevision('=', job.createRevision), compareFence(first))
+        .if(...guards.map((key) => compare(key).modRevision('<', readRevision + 1)))
         .then(...nestOps(puts.map(({ key, text }) => op.put(key, text))))
-        .else(op.get(job.key))
+        .then(...guards.map((key) => op.put(key, '')))
+        .else(op.get(job.key), op.get(guard ?? job.key))
         .commit(request)
         .catch((error: unknown) => {
           throw explainNoRoom(error, what, 'Let the waiting runs of its group end first.')
         })
       if (result.succeeded) return result.revision
       if (result.responses[0].kvs[0]?.createRevision !== job.createRevision) return undefined
+      if (guard && (result.responses[1].kvs[0]?.modRevision ?? 0) > readRevision) return 0
       first.readRevision = result.revision
     }
     throw new ConclaveError(

@@ -26,6 +26,7 @@ import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import { createOrphanRunRecord } from '../store/lost-runs.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
 import { isRequested } from '../store/records.js'
+import { createMarkOps } from '../store/repairs.js'
 import { createStandingOps, toMissed } from '../store/standing.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
@@ -176,7 +177,11 @@ export function createHistoryOps(
   historyMax: number | undefined,
   record: RunRecord,
 ): Op[] {
-  const ops = [...createStandingOps(context.keys, record), ...createChainedRunOps(context, record)]
+  const ops = [
+    ...createStandingOps(context.keys, record),
+    ...createChainedRunOps(context, record),
+    ...createMarkOps(context.keys, context.index, record),
+  ]
   if (historyMax === 0) return ops
   return [
     op.put(context.keys.history(record, record.run), JSON.stringify(markHidden(record))),

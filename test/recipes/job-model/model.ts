@@ -92,6 +92,16 @@ export class Model {
     if (cause !== 'chain' && times.some(isOfSingle)) this.#isTriggered = true
   }
 
+  /** Repairs the times of a row, and returns how many of them run. */
+  rerun(times: readonly number[]): number {
+    const open = [...this.active, ...this.waiting, ...this.#orphans.filter(this.#isRepeated)]
+    const isOpen = (ms: number) =>
+      open.some((run) => run.scheduledMs === ms && run.cause === 'backfill')
+    const left = times.filter((ms) => !this.#succeeded.has(ms) && !isOpen(ms))
+    this.request('backfill', left)
+    return left.length
+  }
+
   pause(): void {
     this.isPaused = true
     for (const run of [...this.active, ...this.waiting, ...this.#orphans]) run.isHeld = true

@@ -21,6 +21,7 @@ const WEIGHTS = {
   cancel: 1,
   change: 3,
   remove: 1,
+  rerun: 4,
 }
 
 /** A schedule, or the number of hours to a single time. */

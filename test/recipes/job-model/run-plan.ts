@@ -4,6 +4,7 @@
  */
 
 import { expect } from '@jest/globals'
+import { toRowId } from '../../../recipes/cron/store/rows.js'
 import { type Coordinator, Cron, Inspector, type RunContext } from '../../../recipes/index.js'
 import { findJobProblems } from '../../../recipes/inspect/checks/job-checks.js'
 import { CoordinatorSimulation } from '../../support/simulated-cluster/coordinator-simulation.js'
@@ -131,6 +132,8 @@ class World {
         return sim.settle(cron.resume({ job: 'job' }))
       case 'cancel':
         return expect(await sim.settle(cron.cancel('job'))).toBe(model.cancel())
+      case 'rerun':
+        return this.#rerun(count)
       case 'change':
         // A record keeps four earlier schedules.
         if (instance === undefined && ++this.#unhandledChanges > 4) return
@@ -154,6 +157,25 @@ class World {
       default:
         return this.#stop(kind)
     }
+  }
+
+  /** Two people repair a row at once. */
+  async #rerun(position: number): Promise<void> {
+    const { items, dropped } = await this.#readRows()
+    const failed = items.filter(({ outcome }) => /failure|aborted|lost/.test(outcome))
+    const list = (from: number, to: number) => this.#model.listTicks(from - 1, to)
+    const rows = [
+      ...failed.map((row) => ({ row, times: [row.scheduledMs] })),
+      ...dropped
+        .map((row) => ({ row, times: list(row.fromMs, row.toMs) }))
+        .filter(({ row, times }) => row.cause !== 'cancelled' && row.count === times.length)
+        .filter(({ row, times }) => row.fromMs === times[0] && row.toMs === times.at(-1)),
+    ]
+    const { row, times = [] } = rows[position % rows.length] ?? {}
+    if (row === undefined) return
+    const calls = [1, 2].map(() => new Inspector(this.#operator.client).rerun('job', toRowId(row)))
+    const [first, second] = await this.#sim.settle(Promise.all(calls))
+    expect(first!.runs + second!.runs).toBe(this.#model.rerun(times))
   }
 
   /** A declared job changes only when an instance declares it. */

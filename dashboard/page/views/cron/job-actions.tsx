@@ -69,7 +69,7 @@ export function JobActions({ job, nowMs }: { job: Data<'job'>; nowMs: number }) 
 
 type Row = Data<'runs'>['items' | 'dropped'][number]
 
-/** Runs exactly a failed or missed row of the history again. */
+/** Repairs a row of the history. */
 export function RerunAction({ name, row }: { name: string; row: Row }) {
   const id = toRowId(row)
   const first = formatTime('fromMs' in row ? row.fromMs : row.scheduledMs)
@@ -85,7 +85,10 @@ export function RerunAction({ name, row }: { name: string; row: Row }) {
       question={`Run ${row.lane ? `the part '${row.lane}' of ` : ''}'${name}' for ${times}?`}
       command={{ words: ['cron', 'rerun'], names: [name, id] }}
     >
-      <p>The handler gets the original scheduled time, and the data of a trigger.</p>
+      <p>
+        The handler gets the original scheduled time, and the data of a trigger. A time that has
+        succeeded, waits or is running is left out.
+      </p>
     </Action>
   )
 }

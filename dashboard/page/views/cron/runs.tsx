@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact'
 import { DROP_CAUSES } from '../../../../recipes/cron/store/dropped-ticks.js'
-import { isRepairable } from '../../../../recipes/cron/store/rows.js'
+import { isRepair, isRepairable } from '../../../../recipes/cron/store/rows.js'
 import { mergeHistory } from '../../../../recipes/inspect/wording.js'
 import { Badge, Muted, Name, When } from '../../components/inline.js'
 import { Card, Empty, Loaded } from '../../components/layout.js'
@@ -101,7 +101,9 @@ function RunBadges({ run }: { run: Run }) {
   return (
     <>
       {'outcome' in run ? <Outcome {...run} /> : <Badge tone="info">{active}</Badge>}{' '}
-      {'cause' in run && run.cause !== 'tick' && <Badge>{run.cause}</Badge>}{' '}
+      {'cause' in run && run.cause !== 'tick' && (
+        <Badge>{isRepair(run) ? 'repair' : run.cause}</Badge>
+      )}{' '}
       {run.attempt > 1 && <Badge>attempt {run.attempt}</Badge>}
     </>
   )
