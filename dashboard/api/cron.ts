@@ -66,17 +66,16 @@ export const queries = {
     return { ...page, items: page.items.map(toRun) }
   },
 
-  /** A finished run with its failure and its log. */
+  /** A run with its failure and its log, or with those of its last attempt. */
   async run(context: Context, params: Params) {
-    const [name, id] = [params.text('name'), params.text('run')]
-    const run = await readJobs(context).findRun(
-      name,
-      toRowId({ run: id, lane: params.findText('lane') ?? '' }),
-    )
-    if (run !== undefined) return { ...toRun(run), failure: run.failure, log: run.log }
+    const [name, id, jobs] = [params.text('name'), params.text('run'), readJobs(context)]
+    const part = { run: id, lane: params.findText('lane') ?? '' }
+    const run = (await jobs.findRun(name, toRowId(part))) ?? (await jobs.findOpenRun(name, part))
+    const isRunning = run !== undefined && 'isRunning' in run && run.isRunning
+    if (run !== undefined) return { ...toRun(run), failure: run.failure, log: run.log, isRunning }
     throw new ConclaveError(
       'not-found',
-      `The history of '${name}' has no run '${id}'. It has not finished, or is no longer kept.`,
+      `The history of '${name}' has no run '${id}'. It has not started, or is no longer kept.`,
     )
   },
 }

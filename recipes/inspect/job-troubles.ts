@@ -43,7 +43,7 @@ export function findTroubles(index: LiveIndex, name: string, nowMs: number | und
         troubles.backfilling = (troubles.backfilling ?? 0) + 1
       const failures = value.attempt - value.losses - 1
       if (typeof value.error === 'string' && failures > (troubles.retrying?.failures ?? 0))
-        troubles.retrying = { failures, error: value.error }
+        troubles.retrying = { failures, error: value.error, run: value.run, lane: value.lane }
     }
   }
   const stranded = nowMs === undefined ? undefined : findStrandedRun(index, name, nowMs)

@@ -6,6 +6,7 @@ import { hasCode } from '../core/errors.js'
 import { listSegments } from '../core/name.js'
 import { hideOldSecrets } from '../core/stored-secrets.js'
 import { Cron } from '../cron/cron.js'
+import { openRunCodec } from '../cron/store/codecs.js'
 import { DROP_CAUSES, type DroppedRow, toDroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { JobRecord } from '../cron/store/job.js'
 import { createJobInfo, findActivePause, type JobInfo } from '../cron/store/job-info.js'
@@ -13,7 +14,7 @@ import { spellJob } from '../cron/store/job-names.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import { CronKeys, parseJobKey, parseLaneName, WHOLE_GROUP } from '../cron/store/keys.js'
 import { LiveIndex } from '../cron/store/live-index.js'
-import { addLostRuns, listLostRuns } from '../cron/store/lost-runs.js'
+import { addLostRuns, createOrphanRunRecord, listLostRuns } from '../cron/store/lost-runs.js'
 import { listDroppingPeriods } from '../cron/store/pause-record.js'
 import { listNodeRanges } from '../cron/store/read-group.js'
 import type { RunRecord } from '../cron/store/records.js'
@@ -164,6 +165,20 @@ export class JobReader {
     const others =
       runs.length > 0 ? [] : [...(await this.#readLost(found)), (await this.get(name)).last]
     return [...runs, ...others].find((run) => run && toRowId(run) === id)
+  }
+
+  /** Returns a run that is active, or the last attempt of one that waits for a retry. */
+  async findOpenRun(name: string, id: Pick<RunRecord, 'run' | 'lane'>) {
+    const { path, job } = await this.#resolve(name)
+    const { kvs } = await this.#reader.read(toKeys(path).openRun({ job, lane: id.lane }, id.run))
+    const open = kvs[0]?.decode(openRunCodec)
+    if (open === undefined || (open.phase === 'waiting' && open.error === undefined))
+      return undefined
+    const isRunning = open.phase === 'running'
+    const run = { ...createOrphanRunRecord(open, 'failure'), job: name }
+    return isRunning
+      ? { ...run, isRunning }
+      : { ...run, attempt: open.attempt - 1, error: open.error!, isRunning }
   }
 
   /**

@@ -131,7 +131,12 @@ export interface JobSummary extends JobInfo {
   /** Set if a clock was ahead: the ticks up to this time count as handled, and will not run. */
   readonly aheadUntilMs?: number
   /** The unfinished run with the most failed attempts, and its last error. */
-  readonly retrying?: { readonly failures: number; readonly error: string }
+  readonly retrying?: {
+    readonly failures: number
+    readonly error: string
+    readonly run: string
+    readonly lane: string
+  }
   /** Of a job for several nodes: the latest run that is due, but whose lane no node may take. */
   readonly stranded?: { readonly lane: string; readonly scheduledMs: number }
 }

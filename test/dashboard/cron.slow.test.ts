@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Page } from 'playwright-core'
 import { waitForAbort } from '../../recipes/core/retry/abort.js'
-import { Cron } from '../../recipes/index.js'
+import { Cron, type RunRecord } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findRow, MARKUP } from '../support/dashboard/browser.js'
 import { waitFor } from '../support/processes/process-cluster.js'
@@ -147,6 +147,31 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await page.getByText('The last run failed').waitFor({ state: 'detached' })
       expect(calls).toEqual(Array(2).fill([7, Number.parseInt(run, 10)]))
       expect(await nodes[0]!.history('sync')).toHaveLength(3)
+    })
+
+    test('opens a running run and a failed attempt, and cancels only the retries', async () => {
+      const cron = createCron('bank').handle('pay', ({ data, log, signal }) => {
+        log('Calling the bank')
+        return data ? waitForAbort(signal) : Promise.reject(new Error('no answer'))
+      })
+      await cron.put({ name: 'pay', attemptsMax: 2, backoffMinMs: HOUR_MS })
+      await cron.start()
+      for (const data of [false, true]) await cron.trigger('pay', { data })
+      const page = await open('cron?name=bank/pay')
+      const dialog = page.getByRole('dialog')
+      await findRow(page, 'Runs', 'running').getByRole('link').first().click()
+      await dialog.getByText('The log shows when').waitFor()
+      await confirm(page, 'Close')
+      await page.getByRole('link', { name: 'Stack and log' }).click()
+      await dialog.getByText('Calling the bank').waitFor()
+      await confirm(page, 'Close')
+      await press(page, 'Cancel retries')
+      await confirm(page, 'Cancel retries')
+      await findRow(page, 'Runs', 'cancelled').waitFor()
+      const [{ log, endedMs }] = (await cron.history('pay')) as [RunRecord]
+      expect([log, endedMs <= Date.now()]).toEqual(['Calling the bank\n', true])
+      expect((await cron.jobs())[0]!.running.map((run) => run.isCancelled)).toEqual([undefined])
+      await cron.remove('pay')
     })
 
     test('repairs a row of 200 paused ticks once, also after its runs have left the history', async () => {

@@ -48,10 +48,16 @@ export function createOrphanRunRecord(
     ...{ job, lane, run, scheduledMs, cause, attempt, startedMs, outcome },
     ...noteData(open),
     ...(outcome === 'cancelled' && open.error !== undefined && { error: open.error }),
+    ...describeLastAttempt(open),
   }
 }
 
 /** Puts lost runs among those of a history, newest first. */
 export function addLostRuns<Run extends RunRecord>(runs: Run[], lost: readonly Run[]): Run[] {
   return lost.length === 0 ? runs : [...lost, ...runs].sort((a, b) => b.scheduledMs - a.scheduledMs)
+}
+
+/** Returns the times, failure and log of the attempt after which a run waits for a retry. */
+function describeLastAttempt({ phase, ended, failure, log }: OpenRunRecord): Partial<RunRecord> {
+  return phase === 'waiting' ? { ...ended, ...(failure && { failure }), ...(log && { log }) } : {}
 }

@@ -97,6 +97,10 @@ export interface OpenRunRecord extends LaneId {
   readonly startedMs?: number
   /** Error of the previous attempt. */
   readonly error?: string
+  /** The rest of the attempt with that error. Not every stored run has it. */
+  readonly failure?: Failure | undefined
+  readonly log?: string | undefined
+  readonly ended?: Pick<RunRecord, 'node' | 'startedMs' | 'endedMs' | 'fencingToken'>
   /** Set by `Cron.cancel`. The handler's signal aborts, and no further attempt starts. */
   readonly isCancelled?: true
 }

@@ -140,7 +140,7 @@ function isRepeatedAfterClose(job: JobRecord): boolean {
 function createRetry(
   job: JobRecord,
   open: OpenRunRecord,
-  { outcome, endedMs, error, failure }: RunRecord,
+  { outcome, node, startedMs, endedMs, fencingToken, error, failure, log }: RunRecord,
   draw: number,
 ): OpenRunRecord | undefined {
   // Closing a node is not a failure of the run, so the same attempt starts again.
@@ -155,7 +155,8 @@ function createRetry(
   const delayMs = computeBackoffMs(bounds, failures - 1, 'half', { next: () => draw })
   const dueMs = endedMs + Math.round(delayMs)
   const next = { ...toWaitingRun(open), attempt: open.attempt + 1, dueMs }
-  return { ...next, ...(error !== undefined && { error }) }
+  const ended = { node, startedMs, endedMs, fencingToken }
+  return { ...next, ...(error !== undefined && { error }), failure, log, ended }
 }
 
 /** A run that has been claimed once is no longer skipped because of another run. */

@@ -74,7 +74,8 @@ function Notices({ job }: { job: Job }) {
         <Callout tone="bad">
           <div class="row">
             <p>
-              A run is being retried: <Name text={retrying.error} />
+              A run is being retried: <Name text={retrying.error} /> ·{' '}
+              <a href={linkToRun(retrying)}>Stack and log</a>
             </p>
             <CancelAction name={job.name} action="cancelRetries" />
           </div>

@@ -1,7 +1,8 @@
-/** A finished run with its failure and its log. It has an address of its own. */
+/** A run with its failure and its log. It has an address of its own. */
 
+import { isRepair } from '../../../../recipes/cron/store/rows.js'
 import { Details, FailureReport, Section } from '../../components/failure.js'
-import { Muted, Name } from '../../components/inline.js'
+import { Badge, Muted, Name } from '../../components/inline.js'
 import { Facts, Loaded } from '../../components/layout.js'
 import { useQuery } from '../../state/live-query.js'
 import { go, linkWith, route } from '../../state/route.js'
@@ -32,24 +33,31 @@ export function RunDetails(props: RunProps) {
 
 function Run({ timeZone, ...id }: RunProps & { run: string; lane: string | undefined }) {
   return (
-    <Loaded result={useQuery('run', id, { isOnce: true })}>
-      {({ failure, error, log, ...run }) => (
+    <Loaded result={useQuery('run', id)}>
+      {({ failure, error, log, isRunning, ...run }, nowMs) => (
         <>
           <p>
-            <Outcome {...run} /> Scheduled for {formatTime(run.scheduledMs, timeZone)} (
+            {isRunning ? <Badge tone="info">running</Badge> : <Outcome {...run} />} Scheduled for{' '}
+            {formatTime(run.scheduledMs, timeZone)} (
             <Name text={timeZone} />)
           </p>
           <Facts
             facts={{
               Instance: <Name text={run.node} />,
-              Took: formatSpan(run.endedMs - run.startedMs),
-              'Started by': run.cause,
+              Took: formatSpan((isRunning ? nowMs : run.endedMs) - run.startedMs),
+              'Started by': isRepair(run) ? 'repair' : run.cause,
               Attempt: run.attempt,
-              'Fencing token': run.fencingToken,
+              'Fencing token': run.fencingToken || 'unknown',
             }}
           />
           {error && <FailureReport failure={failure ?? { message: error }} />}
-          {log ? <Section title="Log" text={log} /> : <Muted>The run logged nothing.</Muted>}
+          {log ? (
+            <Section title="Log" text={log} />
+          ) : (
+            <Muted>
+              {isRunning ? 'The log shows when the attempt has ended.' : 'The run logged nothing.'}
+            </Muted>
+          )}
         </>
       )}
     </Loaded>

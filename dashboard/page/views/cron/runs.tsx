@@ -58,7 +58,7 @@ function RunTable({ name, rows, nowMs }: { name: string; rows: Row[]; nowMs: num
       columns={{
         Scheduled: (row) => {
           const time = <time>{formatTime('fromMs' in row ? row.fromMs : row.scheduledMs)}</time>
-          return 'outcome' in row ? <a href={linkToRun(row)}>{time}</a> : time
+          return 'fromMs' in row ? time : <a href={linkToRun(row)}>{time}</a>
         },
         Outcome: (row) => (
           <>

@@ -7,6 +7,7 @@ import { Callout, Card, Loaded } from '../../components/layout.js'
 import { Table } from '../../components/table.js'
 import { useQuery } from '../../state/live-query.js'
 import { formatNumber } from '../../text/format.js'
+import { formatCommand } from '../../text/shell-words.js'
 import { byUrgency, type Check } from './use-check.js'
 
 /** What the subject of a check is, and the view that shows it. The default is the cluster. */
@@ -80,11 +81,11 @@ export function Attention({ checks }: AttentionProps) {
           Problem: ({ severity, problem }) => (
             <Badge tone={severity === 'error' ? 'bad' : 'warn'}>{problem}</Badge>
           ),
-          Detail: ({ detail, remedy }) => (
+          Detail: ({ subject, detail, remedy }) => (
             <>
               <Name text={detail.length > 300 ? `${detail.slice(0, 299)}…` : detail} />
               <div>
-                <Muted>{remedy}</Muted>
+                <Muted>{remedy.replaceAll('<job>', () => formatCommand([subject]))}</Muted>
               </div>
             </>
           ),
