@@ -232,7 +232,8 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
 
 /** Same as {@link checkMissedTicks}, but applies the pauses that have ended. */
 function findDueTicks(view: LaneView, fromMs: number, wallMs: number): MissedTicks | number {
-  const { job, pauses } = view
+  const { pauses } = view
+  const job = limitWindow(view)
   if (!pauses.some(Boolean)) return checkMissedTicks(job, fromMs, wallMs)
   const periods = listDroppingPeriods(job.value, pauses)
   const ticks = job.value.runAtMs === undefined ? excludePeriods(job.ticks, periods) : job.ticks
@@ -241,6 +242,15 @@ function findDueTicks(view: LaneView, fromMs: number, wallMs: number): MissedTic
     return checkMissedTicks({ ...job, ticks }, fromMs, wallMs)
   // No later tick makes up for this one, so it is reported.
   return { tickMs: undefined, upToMs: singleMs, missed: 1, dropped: toDrop(singleMs, 'paused') }
+}
+
+/** A lane without a node loses its counter after a day, so it may have run the ticks before that. */
+function limitWindow({ job, id, state }: LaneView): LaneView['job'] {
+  const { catchUp, windowMs = DEFAULTS.windowMs } = job.value
+  const mayHaveLostCounter = state === undefined && id.lane !== ''
+  return mayHaveLostCounter && catchUp === 'all'
+    ? { ...job, value: { ...job.value, windowMs } }
+    : job
 }
 
 /** A single time that came due in a pause runs after it, unless it has been triggered since. */

@@ -116,3 +116,20 @@ test('a part that never had a node waits for one, and doctor says so', async () 
   await sim.run(4_000)
   expect([await listSuccesses(), await doctor()]).toEqual(['01', []])
 })
+
+test("a part that had no node for days repeats no tick with catchUp: 'all'", async () => {
+  const skip = async (ms: number) => {
+    for (const { clock } of sim.workers) clock.stepWall(ms)
+    await sim.run(12_000)
+  }
+  const findNode = await start(2, { schedule: '@daily', catchUp: 'all' })
+  await skip(86_400_000)
+  await sim.settle(findNode('1').cron.close())
+  await skip(2 * 86_400_000)
+  const next = sim.createNode('next', { work: 0 }, { tags: { role: 'sync' } })
+  next.worker.clock.stepWall(3 * 86_400_000)
+  await sim.settle(next.cron.start())
+  await sim.run(20_000)
+  const runs = sim.calls.map(({ lane, scheduledMs }) => `${lane} ${scheduledMs}`)
+  expect(runs).toEqual([...new Set(runs)])
+})
