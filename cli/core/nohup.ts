@@ -5,8 +5,8 @@
  * looks for the other traces of `nohup`, and starts its children through `nohup` again.
  */
 
-import { constants, existsSync, fstatSync, lstatSync, readFileSync } from 'node:fs'
-import { basename } from 'node:path'
+import { accessSync, constants, fstatSync, lstatSync, readFileSync } from 'node:fs'
+import { basename, resolve } from 'node:path'
 import { isatty } from 'node:tty'
 
 const NOHUP = '/usr/bin/nohup'
@@ -17,7 +17,7 @@ let isIgnored = false
 
 /** Ignores SIGHUP from now on, if the process was started with `nohup`. Call it first. */
 export function honorNohup(): void {
-  isIgnored = findTrace()
+  isIgnored = process.platform !== 'win32' && findTrace()
   if (!isIgnored) return
   process.on('SIGHUP', () => {})
   // A `conclave` among the children may have no other trace.
@@ -36,7 +36,21 @@ export function isUnderNohup(): boolean {
 
 /** Returns the program and the arguments to spawn, so that a child ignores SIGHUP under `nohup`. */
 export function inheritNohup([program = '', ...args]: readonly string[]): [string, string[]] {
-  return isUnderNohup() && existsSync(NOHUP) ? [NOHUP, [program, ...args]] : [program, args]
+  // A program that cannot start must fail as it does without `nohup`.
+  const isWrapped = isUnderNohup() && canRun(NOHUP) && canRun(program)
+  return isWrapped ? [NOHUP, [program, ...args]] : [program, args]
+}
+
+function canRun(program: string): boolean {
+  const folders = program.includes('/') ? ['.'] : (process.env['PATH'] ?? '').split(':')
+  return folders.some((folder) => {
+    try {
+      accessSync(resolve(folder, program), constants.X_OK)
+      return true
+    } catch {
+      return false
+    }
+  })
 }
 
 function findTrace(): boolean {

@@ -12,6 +12,8 @@ export default async function setUpRun() {
   // See test/support/processes/environment.ts.
   if (env.NODE_EXTRA_CA_CERTS) env.REGISTRY_CA_CERTS = env.NODE_EXTRA_CA_CERTS
   delete env.NODE_EXTRA_CA_CERTS
+  // If the run was started with nohup, the commands under test would ignore SIGHUP.
+  delete env._
 
   // Test files share what they build here.
   const directory = mkdtempSync(join(tmpdir(), 'conclave-run-'))
