@@ -8,7 +8,7 @@ COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit
 COPY . ./
 RUN npm run build:package
-RUN npm ci --ignore-scripts --no-audit --omit=dev \
+RUN npm ci --ignore-scripts --no-audit --omit=dev --include=prod \
  && find node_modules -type f \( -name '*.map' -o -name '*.ts' -o -name '*.bare' -o -name '*.musl.node' \) -delete \
  && rm -rf node_modules/*/prebuilds/android-* node_modules/*/prebuilds/darwin-* \
            node_modules/*/prebuilds/ios-* node_modules/*/prebuilds/win32-*
