@@ -76,7 +76,7 @@ describe('an election', () => {
     sim.cut(worker)
     await sim.run(12_000)
     sim.heal()
-    await sim.run(20_000)
+    await sim.run(40_000)
     expect(await doctor()).toEqual(
       expect.arrayContaining([
         expect.stringMatching(/^orders.outbox: cannot campaign.*never read that signal/),

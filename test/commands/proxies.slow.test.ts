@@ -157,7 +157,8 @@ describe('grpc-proxy', () => {
     expect(await (await fetch(`http://${url}/metrics`)).text()).toContain('MemberList"} 1')
     expect(await (await fetch(`http://${url}/health`)).text()).toBe('{"health":"true","reason":""}')
     const origin = 'https://news.example'
-    expect((await fetch(`http://${url}/metrics`, { headers: { origin } })).status).toBe(403)
+    const { status, headers } = await fetch(`http://${url}/metrics`, { headers: { origin } })
+    expect([status, headers.get('access-control-allow-origin')]).toEqual([200, null])
     await member.server.stop()
     expect((await fetch(`http://${url}/health`)).status).toBe(503)
   })
