@@ -54,6 +54,8 @@ describe.each(['gateway', 'grpc-proxy'])('%s', (kind) => {
   test('is never taken for a direct connection by a session with releaseOn', async () => {
     const { url } = await startProxy(kind, (await startMember()).url)
     const session = await Session.create(connectTo(url), { releaseOn: 'disconnect' })
+    // `create` waits only a second for the binding.
+    if (kind === 'gateway') await waitFor('the binding', () => session.releaseOn !== 'expiry')
     expect(session.releaseOn).toBe(kind === 'gateway' ? 'disconnect' : 'expiry')
   })
 
