@@ -53,7 +53,11 @@ export function hasSameDueTicks(
     return false
   // The single tick of a job with `runAtMs` stays due until it has run, regardless of the bounds.
   if (next.runAtMs !== undefined) return true
-  const { sinceMs } = before.times?.earlier?.[0] ?? before
+  // A single tick can be older than the put that made it due.
+  const starts = (before.times?.earlier ?? []).map(({ sinceMs, runAtMs = sinceMs + 1 }) =>
+    Math.min(sinceMs, runAtMs - 1),
+  )
+  const sinceMs = Math.min(before.sinceMs, ...starts)
   const isSamePast =
     serializePastTicks(before, sinceMs, wallMs) ===
     serializePastTicks({ ...next, sinceMs }, sinceMs, wallMs)

@@ -156,6 +156,15 @@ const BOUND_BETWEEN_TICKS: [Omit<CronJob, 'name'>, Second[]] = [
   ],
 ]
 
+/** The second schedule lacks the single tick, so it stays dropped although the third has its time. */
+const DROPPED_SINGLE_TICK: typeof BOUND_BETWEEN_TICKS = [
+  { runAtMs: BEGIN_MS },
+  [
+    { put: { schedule: '@every 1s', startMs: BEGIN_MS + 1_000 }, hasNodes: false },
+    { put: { schedule: '@every 1s' }, hasNodes: true },
+  ],
+]
+
 // A run is shorter than a minute, in which the default also runs every tick.
 test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
   'with %j, every due tick runs exactly once, and no other tick runs',
@@ -187,7 +196,7 @@ test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
           expect(implementation.started).toEqual(model.started)
         }
       }),
-      { numRuns: 500, examples: [BOUND_BETWEEN_TICKS] },
+      { numRuns: 500, examples: [BOUND_BETWEEN_TICKS, DROPPED_SINGLE_TICK] },
     )
   },
 )
