@@ -144,3 +144,12 @@ test('a message that keeps failing is repeated less and less often, and delays n
   expect(seen.length).toBeLessThan(32)
   expect(await sim.time(a.app.close())).toBeLessThan(1_000)
 })
+
+test('a listener does not store a cursor again that its handler has forgotten', async () => {
+  const topic = new Topic(sim.worker('retiring').client, 'retired')
+  const from = topic.cursor('c')
+  await sim.settle(topic.listen(() => from.forget(), { from }))
+  await sim.settle(topic.publish(1))
+  await sim.run(1_000)
+  expect(await sim.keys()).not.toContain('retired/cursor/c')
+})

@@ -48,6 +48,7 @@ const BACKOFF = { minMs: 100, maxMs: 5_000 }
 
 /** The part of a `TopicCursor` that a listener needs. */
 interface Cursor {
+  readonly isForgotten: boolean
   ack(message: { readonly revision: number }, options: WaitOptions): Promise<void>
 }
 
@@ -201,6 +202,7 @@ export class Listener<T> implements TopicListener {
   /** Waits through an outage, so that a crash repeats at most one message. */
   async #ack(cursor: Cursor, message: TopicMessage<T>): Promise<void> {
     do {
+      if (cursor.isForgotten) return
       try {
         return await cursor.ack(message, { timeoutMs: STOP_TIMEOUT_MS })
       } catch (error) {

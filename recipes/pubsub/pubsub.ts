@@ -344,6 +344,8 @@ export class TopicCursor {
   readonly #floorKey: string
   readonly #cleaner: Cleaner
   readonly #pending: PendingWork
+  /** @internal Set from `forget()` until the next start, so that a listener does not store it again. */
+  isForgotten = false
 
   static {
     trackMethods(TopicCursor.prototype, (one) => one.#pending, ['position', 'ack', 'forget'])
@@ -362,6 +364,7 @@ export class TopicCursor {
   /** @internal Stores the cursor if it is new. Returns the first revision to deliver. */
   async start(signal: AbortSignal, outcome: { mayHaveStoredCursor: boolean }): Promise<number> {
     const [client, key] = [this.#client, this.#key]
+    this.isForgotten = false
     const read = client.txn().then(op.get(key), op.get(this.#floorKey))
     const [cursor, floor] = (await read.commit({ signal })).responses.map(({ kvs }) => kvs[0])
     if (cursor) return findCursorStart(cursor, parseFloor(floor))
@@ -406,7 +409,7 @@ export class TopicCursor {
 
   /**
    * Deletes the cursor, and drops the messages that the topic has kept only for it. Close its
-   * subscribers first, since an acknowledgement stores it again.
+   * subscribers first, since a call of `ack` stores it again.
    *
    * If the messages cannot be dropped in time, or without the permission to publish, the call still
    * succeeds, and a publisher drops them later.
@@ -414,6 +417,7 @@ export class TopicCursor {
   async forget(options: RequestOptions = {}): Promise<void> {
     checkObject(options, 'options', '{ timeoutMs: 5000 }')
     const { signal, timeoutMs } = options
+    this.isForgotten = true
     const info = { label: `the deletion of the cursor '${this.#key}'` }
     await runRequests(this.#client, info, { signal, timeoutMs }, async (waiting) => {
       await this.#client.kv.delete(this.#key, options)
