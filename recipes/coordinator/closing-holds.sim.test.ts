@@ -138,3 +138,23 @@ test('a queue aborts an item after drainMs, and returns it 5 s later without cou
   expect(Math.round((await sim.time(closing)) / 1_000)).toBe(5)
   expect((await sim.settle(new Queue(b.app.client, 'x').receive())).attempt).toBe(1)
 })
+
+test.each<[string, (app: Coordinator) => Promise<Held>]>([
+  ['a lock', (app) => app.lock('x', WAIT)],
+  ['a permit', (app) => app.semaphore('x', { limit: 1 }).acquire(WAIT)],
+])('an item counts only if its handler has not read the signal of %s', async (_, take) => {
+  for (const readsSignal of [true, false]) {
+    const { app, sleep } = sim.createInstance(`a-${readsSignal}`)
+    const name = `mails-${readsSignal}`
+    await sim.settle(app.queue(name).enqueue(1))
+    app.queue(name).consume(async (_item) => {
+      const held = await take(app)
+      await sleep(23_000, readsSignal ? held.signal : undefined)
+      await held.release()
+    })
+    await sim.run(1_000)
+    await sim.settle(app.close())
+    const queue = sim.createInstance(`b-${readsSignal}`).app.queue(name)
+    expect(await sim.settle(queue.length())).toBe(readsSignal ? 1 : 0)
+  }
+})
