@@ -35,7 +35,10 @@ export function encodeChange<In>(
     )
 
   const isPut = stored !== undefined && isDeepStrictEqual(read, original)
-  const after = isPut ? undefined : attempt(() => toJson(value, true))
+  const put = isPut ? encodeValue(codec, value) : undefined
+  if (put !== undefined && isDeepStrictEqual(decode(put), value)) return put
+
+  const after = attempt(() => toJson(value, true))
   if (after === undefined) {
     const encoded = encodeValue(codec, value)
     decode(encoded)
@@ -45,7 +48,7 @@ export function encodeChange<In>(
   const before = attempt(() => toJson(read))
   const merge = (changed: unknown) =>
     JSON.stringify(applyJsonChange(original, before, changed, refuse))
-  const text = merge(after)
+  const text = put ?? merge(after)
   const result = decode(text)
   // Only this lets a `Set` pass that the schema has made of a stored array.
   if (isDeepStrictEqual(result, value)) return text

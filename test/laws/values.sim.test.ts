@@ -179,10 +179,10 @@ async function checkUpdate(bed: Bed, random: SeededRandom): Promise<void> {
 
   const read = () => codec.decode(Buffer.from(stored))
   const hasSchema = codecName === 'json(schema)' && !callName.includes('without')
+  if (hasSchema && kinds.includes('scales') && names.includes('wait'))
+    return expectSame([code, text], ['invalid-value', stored], about)
   if (!hasSchema || isDeepStrictEqual(read(), JSON.parse(stored)))
     return expectSame([code, text], ['stored', codec.encode(edit(read()))], about)
-  if (kinds.includes('scales') && names.includes('wait'))
-    return expectSame([code, text], ['invalid-value', stored], about)
   // Nothing tells the changed copy of an object from a new one, which must not inherit its fields.
   const hasExtra = [...record.recent, ...record.owner.recent].some((item) => 'extra' in item)
   const mayRefuse = kinds.includes('strips') && hasExtra && /copy/.test(`${names}`)

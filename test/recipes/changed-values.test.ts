@@ -38,6 +38,7 @@ const withSchema = (convert: Change): Codec =>
   })
 const onlyOn = withSchema(({ on }) => ({ on }))
 const scaled = withSchema(({ on, wait }) => ({ on, wait: wait * 1_000 }))
+const mayWait = withSchema(({ wait }) => (wait === undefined ? {} : { wait: wait * 1_000 }))
 const renamed = withSchema(({ on, s }) => ({ on, ms: s * 1_000 }))
 const rules = withSchema((list) => list.map(({ id, on = false }: Value) => ({ id, on })))
 const parsed = withSchema(({ n }) => ({ n: BigInt(n.trim()) }))
@@ -67,12 +68,17 @@ const ROWS: Record<string, [string, Codec, Change, string?]> = {
     () => ({ on: ' b ' }),
     '{"on":" b "}',
   ],
-  'takes any input if the schema has changed nothing': [
-    '{"wait":0}',
-    withSchema(({ wait }) => ({ wait: wait * 1_000 })),
-    () => ({ wait: 5 }),
-    '{"wait":5}',
+  'takes ordinary values if the schema has changed nothing yet': [
+    '{}',
+    withSchema(({ on, at, list }) => ({
+      ...(on && { on: on.trim(), at: new Date(at) }),
+      ...(list && { list: list.map((one: Value) => ({ n: 1, ...one })) }),
+    })),
+    () => ({ on: ' b ', at: new Date(0), list: [{}] }),
+    '{"on":" b ","at":"1970-01-01T00:00:00.000Z","list":[{}]}',
   ],
+  'refuses to change a converted field that is 0': ['{"wait":0}', mayWait, () => ({ wait: 5_000 })],
+  'refuses to add a converted field': ['{}', mayWait, () => ({ wait: 5_000 })],
   'keeps a converted field of an element': [
     '[{"wait":9}]',
     withSchema((list) => list.map(({ on, wait }: Value) => ({ wait: wait * 1_000, on }))),
