@@ -22,8 +22,35 @@ interface Updates {
   started: number
   /** The last write, and the number of its call. */
   last?: { readonly revision: number; readonly call: number }
-  /** When one of them last got a response, on the running clock. */
+  /** Runs while one of their requests is unanswered. */
+  readonly waited: Stopwatch
+  /** When one of them last got a response, on that stopwatch. */
   respondedAtMs: number
+}
+
+/** Measures the time in which at least one request is unanswered, in milliseconds. */
+class Stopwatch {
+  readonly #clock: Clock
+  #requests = 0
+  #totalMs = 0
+  #readAtMs = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  now(): number {
+    const nowMs = this.#clock.now()
+    if (this.#requests > 0) this.#totalMs += nowMs - this.#readAtMs
+    this.#readAtMs = nowMs
+    return this.#totalMs
+  }
+
+  /** @param change 1 when a request starts, and -1 when it ends. */
+  count(change: 1 | -1): void {
+    this.now()
+    this.#requests += change
+  }
 }
 
 const allUpdates = new ClientMap<Updates>()
@@ -31,8 +58,8 @@ const allUpdates = new ClientMap<Updates>()
 /**
  * The place of one call. Call {@link end} when done.
  *
- * The caller's `timeoutMs` limits the whole call. The client's starts again with each response in
- * the line, and when the callback returns.
+ * The caller's `timeoutMs` limits the whole call. The client's runs only while a request of the
+ * line is unanswered. It starts again with each response in the line, and when the callback returns.
  */
 export class UpdateTurn implements Wait {
   readonly client: UpdateClient
@@ -43,7 +70,7 @@ export class UpdateTurn implements Wait {
   readonly #lock: KeyedLock
   readonly #updates: Updates
   readonly #call: number
-  /** Start of the time limit, on the running clock. */
+  /** Start of the time limit: the caller's on the running clock, the client's on the stopwatch. */
   #sinceMs: number
   #isTimedOut = false
   /** Number of calls when the current attempt began. */
@@ -57,11 +84,16 @@ export class UpdateTurn implements Wait {
     this.#key = key
     this.#signal = signal
     this.#timeoutMs = timeoutMs
-    this.#sinceMs = this.#clock.now()
     this.#lock = new KeyedLock(client, 'advisory')
     this.#updates =
       allUpdates.get(client, key) ??
-      allUpdates.set(client, key, { count: 0, started: 0, respondedAtMs: this.#sinceMs })
+      allUpdates.set(client, key, {
+        count: 0,
+        started: 0,
+        waited: new Stopwatch(this.#clock),
+        respondedAtMs: 0,
+      })
+    this.#sinceMs = (timeoutMs === undefined ? this.#updates.waited : this.#clock).now()
     this.#updates.count++
     this.#call = ++this.#updates.started
   }
@@ -81,16 +113,22 @@ export class UpdateTurn implements Wait {
   /** Sends a request with the time that is left, in milliseconds. */
   async send<T>(request: (timeoutMs: number) => Promise<T>): Promise<T> {
     this.throwIfEnded()
-    const response = await request(Math.ceil(Math.max(1, this.#leftMs)))
-    this.#updates.respondedAtMs = this.#clock.now()
-    return response
+    const { waited } = this.#updates
+    waited.count(1)
+    try {
+      const response = await request(Math.ceil(Math.max(1, this.#leftMs)))
+      this.#updates.respondedAtMs = waited.now()
+      return response
+    } finally {
+      waited.count(-1)
+    }
   }
 
   /** Awaits the result of the callback, within the caller's `timeoutMs`. */
   async awaitCallback<T>(result: T | Promise<T>): Promise<T> {
     if (this.#timeoutMs === undefined) {
       const value = await result
-      this.#sinceMs = this.#clock.now()
+      this.#sinceMs = this.#updates.waited.now()
       return value
     }
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -135,15 +173,15 @@ export class UpdateTurn implements Wait {
   }
 
   get #leftMs(): number {
-    const nowMs = this.#clock.now()
-    if (this.#timeoutMs !== undefined) return this.#sinceMs + this.#timeoutMs - nowMs
-    return Math.max(this.#sinceMs, this.#updates.respondedAtMs) + this.client.timeoutMs - nowMs
+    if (this.#timeoutMs !== undefined) return this.#sinceMs + this.#timeoutMs - this.#clock.now()
+    const { waited, respondedAtMs } = this.#updates
+    return Math.max(this.#sinceMs, respondedAtMs) + this.client.timeoutMs - waited.now()
   }
 
   /** Returns a function that removes the listener. */
   #onTimeout(listener: () => void): () => void {
     if (!Number.isFinite(this.#leftMs)) return () => {}
-    const start = () => this.#clock.after(Math.max(0, this.#leftMs), check)
+    const start = () => this.#clock.after(Math.ceil(Math.max(0, this.#leftMs)), check)
     const check = () => {
       if (this.#leftMs <= 0) listener()
       else timer = start()

@@ -30,6 +30,7 @@ import { runOperation } from '../core/waiting/operation.js'
 import { noteResponse, startTimeLimit } from '../core/waiting/run-requests.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { Contention } from '../stm/contention.js'
+import { CallbackTime } from './callback-time.js'
 import { LastValidValue } from './last-valid-value.js'
 
 /** Options for a {@link Config}. */
@@ -170,11 +171,12 @@ export class Config<T> extends LastValidValue<T> {
     const lock = new KeyedLock(client, 'advisory')
     /** While others have their turn, the client's time limit runs only in an outage. */
     let isInLine = false
-    let [isInCallback, callbackMs] = [false, 0]
+    let isInCallback = false
+    const callbacks = new CallbackTime(client, this.key)
     /** Returns undefined after a conflict that may be retried. */
     const attempt = async (waiting: WaitContext, isLast: boolean): Promise<number | undefined> => {
       obstacle = 'other updates are in front'
-      await lock.acquire(`config ${this.key}`, waiting)
+      await callbacks.awaitTurn(lock.acquire(`config ${this.key}`, waiting))
       waiting.throwIfEnded()
       obstacle = 'the callback did not return'
       const stored = this.storedKeys.get(this.key)
@@ -182,29 +184,30 @@ export class Config<T> extends LastValidValue<T> {
       const kv = stored ?? (this.isDefault ? undefined : this.#valid.kv)
       // Only the codec can copy an instance of a class.
       const current = copyData(kv ? kv.decode(this.#codec) : this.getOriginal())
-      const calledAtMs = client.clock.now()
       isInCallback = true
-      const value = await waiting.race(Promise.resolve(change(current)), 0)
+      const value = await callbacks.measure(() => waiting.race(Promise.resolve(change(current)), 0))
       isInCallback = false
-      callbackMs = client.clock.now() - calledAtMs
       obstacle = undefined
       const encoded = encodeChange(this.#codec, Buffer.from(this.key), kv?.value, value)
       const bytes = checkDecodable(this.#codec, encoded, this.key)
       const request = { ...options, signal: waiting.signal }
       try {
-        return await this.replace(this.key, bytes, stored?.modRevision ?? 0, request)
+        const revision = await this.replace(this.key, bytes, stored?.modRevision ?? 0, request)
+        callbacks.noteResponse()
+        return revision
       } catch (error) {
         if (!hasCode(error, 'conflict') || isLast) throw error
       }
+      callbacks.noteResponse()
       noteResponse(client)
       return undefined
     }
-    return runOperation(client, info, { signal, timeoutMs }, async (waiting) => {
+    const run = async (waiting: WaitContext) => {
       const silenceMs = client.timeoutMs
       if (timeoutMs === undefined && silenceMs !== undefined) {
         const getLeftMs = startTimeLimit(client, {})
         const isIdle = () => isInCallback || (isInLine && !findOutage(client, silenceMs))
-        waiting.timeOutWhenDue(silenceMs, () => (isIdle() ? silenceMs : getLeftMs() + callbackMs))
+        waiting.timeOutWhenDue(silenceMs, () => (isIdle() ? silenceMs : getLeftMs() + callbacks.ms))
       }
       await this.storedKeys.ready({ signal: waiting.signal })
       const contention = new Contention(waiting)
@@ -225,7 +228,12 @@ export class Config<T> extends LastValidValue<T> {
         lock.release()
         contention.end()
       }
-    })
+    }
+    try {
+      return await runOperation(client, info, { signal, timeoutMs }, run)
+    } finally {
+      callbacks.end()
+    }
   }
 }
 

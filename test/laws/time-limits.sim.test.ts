@@ -223,16 +223,17 @@ test('so do the calls that take turns to change a value, in more situations', ()
     ...options,
   }))
 
-test("the client's limit ends neither a slow callback nor 100 updates that take turns", () =>
+test("the client's limit ends neither slow callbacks nor 100 updates that take turns", () =>
   runLaw({
     rows: LIMITED.filter((row) => isUpdate(row) && row.limit === 'timeoutMs'),
     period: 1,
     seeds: [1, 4],
     bed: { client: { timeoutMs: 500 } },
     check: oneByOne(async (row, { bed }) => {
-      const { call } = await bed.settle(row.setUp(bed, 101))
+      const { call } = await bed.settle(row.setUp(bed, 105))
       const update = (ms: number) => call({ callback: () => bed.sleep(ms).then(() => ms) })
       await bed.settle(update(SLOW_CALLBACK_MS))
+      await bed.settle(Promise.all([700, 700, 1_200, 700].map(update)))
       expect(
         await bed.settle(Promise.all(Array.from({ length: 100 }, () => update(50)))),
       ).toHaveLength(100)
