@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ConclaveError, invalidArgument } from '../errors.js'
 import { type Bytes, describeKey, toText } from './bytes.js'
 import { hidesContents } from './encode-json.js'
+import { parseExactly } from './exact-json.js'
 import { applyJsonChange, getField, isContainer } from './json-change.js'
 import { decodeValue, encodeValue, isJsonCodec, type ValueCodec } from './value-codec.js'
 
@@ -27,14 +28,14 @@ export function encodeChange<In>(
   if (!isJsonCodec(codec)) return encodeValue(codec, value)
   const decode = (text: Bytes) => decodeValue(codec, Buffer.from(text), key)
   const read = stored && attempt(() => decode(stored))
-  const original = stored && read !== undefined ? parseExactly(toText(stored)) : undefined
   const refuse = (reason: string) =>
     new ConclaveError(
       'invalid-value',
       `Could not change the key ${describeKey(key)}: ${reason}. Nothing was written. Change it through a codec without the schema, or replace the whole value.`,
     )
+  const original = stored && read !== undefined ? parseExactly(toText(stored), refuse) : undefined
 
-  const isPut = stored !== undefined && isDeepStrictEqual(read, original)
+  const isPut = stored !== undefined && isDeepStrictEqual(read, original?.value)
   const put = isPut ? encodeValue(codec, value) : undefined
   if (put !== undefined && isDeepStrictEqual(decode(put), value)) return put
 
@@ -47,7 +48,7 @@ export function encodeChange<In>(
 
   const before = attempt(() => toJson(read))
   const merge = (changed: unknown) =>
-    JSON.stringify(applyJsonChange(original, before, changed, refuse))
+    JSON.stringify(applyJsonChange(original?.value, before, changed, refuse, original?.restore))
   const text = put ?? merge(after)
   const result = decode(text)
   // Only this lets a `Set` pass that the schema has made of a stored array.
@@ -80,16 +81,6 @@ function isReadBack(forms: unknown[], isPutValid: boolean): boolean {
       forms.map((form) => getField(form, name)),
       isPutValid,
     ),
-  )
-}
-
-/** Parses JSON, and keeps the digits of numbers that JavaScript would round. */
-function parseExactly(text: string): unknown {
-  if (!/\d{16}/.test(text)) return JSON.parse(text)
-  return JSON.parse(text, (_, value, { source = '' }) =>
-    typeof value === 'number' && source.length > 15 && source !== String(value)
-      ? JSON.rawJSON(source)
-      : value,
   )
 }
 

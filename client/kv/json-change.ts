@@ -5,6 +5,7 @@
  * for a missing value.
  *
  * @param before what a reader saw of `stored`.
+ * @param adopt converts each part that is taken from `after`.
  * @throws the error from `refuse` if the change removes an object of which the reader saw only a
  *   part, and adds one that may be its copy: at its index, or with a value that told it apart.
  */
@@ -13,6 +14,7 @@ export function applyJsonChange(
   before: unknown,
   after: unknown,
   refuse: (reason: string) => Error,
+  adopt = (part: unknown) => part,
 ): unknown {
   const refuseCopy = () =>
     refuse('its schema leaves out a part of an object that the change moves or replaces')
@@ -25,7 +27,6 @@ export function applyJsonChange(
     const telling = own.filter((field) => !/:(true|false|null)$/.test(field))
     for (const field of telling.length > 0 ? telling : own) removedFields.add(field)
     for (const field of listFields(after)) addedFields.add(field)
-    return after
   }
 
   /** An element that the reader has kept stays as it is stored, wherever it is in the list. */
@@ -39,7 +40,7 @@ export function applyJsonChange(
     return after.map((element, i) => {
       if (origins[i] !== undefined) return stored[origins[i]]
       replace(undefined, undefined, element)
-      if (!removed.has(i) || !isContainer(element)) return element
+      if (!removed.has(i) || !isContainer(element)) return adopt(element)
       if (!isSeenWhole(stored[i], before[i])) throw refuseCopy()
       return change(stored[i], before[i], element)
     })
@@ -49,7 +50,10 @@ export function applyJsonChange(
     if (JSON.stringify(before) === JSON.stringify(after)) return stored
     if (Array.isArray(stored) && Array.isArray(before) && Array.isArray(after))
       return changeList(stored, before, after)
-    if (!isRecord(stored) || !isRecord(after)) return replace(stored, before, after)
+    if (!isRecord(stored) || !isRecord(after)) {
+      replace(stored, before, after)
+      return adopt(after)
+    }
     const [fields, seen, wanted] = [toMap(stored), toMap(before), toMap(after)]
     const names = [...new Set([...wanted.keys(), ...fields.keys()])]
     return Object.fromEntries(

@@ -97,6 +97,17 @@ const ROWS: Record<string, [string, Codec, Change, string?]> = {
     ([first, last]) => [switchOn(first), 1, last],
     `[{"id":${LARGE},"on":true},1,${LARGE}]`,
   ],
+  'keeps them if the number moves': [
+    `{"todo":[${LARGE},{"id":-${LARGE}}]}`,
+    json(),
+    ({ todo }) => ({ done: [switchOn(todo[1]), todo[0]] }),
+    `{"done":[{"id":-${LARGE},"on":true},${LARGE}]}`,
+  ],
+  'refuses to move one of two numbers that are read as the same': [
+    `{"a":${LARGE},"b":9007199254740992}`,
+    json(),
+    ({ a, b }) => ({ b, c: a }),
+  ],
   'refuses a value that the schema rejects': ['"a"', withSchema((one) => one.trim()), () => 1],
   'refuses to remove another element than was meant': [
     '[2,1]',
