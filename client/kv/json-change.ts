@@ -7,7 +7,8 @@
  * @param before what a reader saw of `stored`.
  * @param adopt converts each part that is taken from `after`.
  * @throws the error from `refuse` if the change removes an object of which the reader saw only a
- *   part, and adds one that may be its copy: at its index, or with a value that told it apart.
+ *   part, and adds one that may be its copy: at its index, in the same object, or with a value that
+ *   told it apart.
  */
 export function applyJsonChange(
   stored: unknown,
@@ -56,6 +57,14 @@ export function applyJsonChange(
     }
     const [fields, seen, wanted] = [toMap(stored), toMap(before), toMap(after)]
     const names = [...new Set([...wanted.keys(), ...fields.keys()])]
+    const isOnlyIn = (one: typeof seen, other: typeof seen) => (name: string) =>
+      isContainer(one.get(name)) && !isContainer(other.get(name))
+    const isPartlySeen = (name: string) => !isSeenWhole(fields.get(name), seen.get(name))
+    if (
+      names.filter(isOnlyIn(seen, wanted)).some(isPartlySeen) &&
+      names.some(isOnlyIn(wanted, seen))
+    )
+      throw refuseCopy()
     return Object.fromEntries(
       names.map((name) => [name, change(fields.get(name), seen.get(name), wanted.get(name))]),
     )

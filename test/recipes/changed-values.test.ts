@@ -41,6 +41,9 @@ const scaled = withSchema(({ on, wait }) => ({ on, wait: wait * 1_000 }))
 const mayWait = withSchema(({ wait }) => (wait === undefined ? {} : { wait: wait * 1_000 }))
 const renamed = withSchema(({ on, s }) => ({ on, ms: s * 1_000 }))
 const rules = withSchema((list) => list.map(({ id, on = false }: Value) => ({ id, on })))
+const counts = withSchema((all) =>
+  Object.fromEntries(Object.keys(all).map((name) => [name, { n: all[name].n }])),
+)
 const parsed = withSchema(({ n }) => ({ n: BigInt(n.trim()) }))
 const switchOn: Change = (value) => ({ ...value, on: true })
 const LARGE = '9007199254740993'
@@ -121,6 +124,17 @@ const ROWS: Record<string, [string, Codec, Change, string?]> = {
     '{"db":{"host":"a","port":1}}',
     withSchema(({ db, old }) => ({ db: db && { host: db.host }, old })),
     ({ db }) => ({ old: db }),
+  ],
+  'refuses to rename and change it': [
+    '{"a":{"n":1,"x":1}}',
+    counts,
+    ({ a }) => ({ b: { n: a.n + 1 } }),
+  ],
+  'renames and changes an object that it has seen whole': [
+    '{"a":{"n":1},"c":{"n":5,"x":1}}',
+    counts,
+    ({ a, c }) => ({ b: { n: a.n + 1 }, c }),
+    '{"b":{"n":2},"c":{"n":5,"x":1}}',
   ],
   'refuses to move it to another list': [
     '[[{"id":1,"x":1}],[]]',
