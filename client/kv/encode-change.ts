@@ -3,7 +3,7 @@
  * put. If a schema has left out or converted fields, the changes are applied to the stored JSON.
  */
 
-import { isDeepStrictEqual } from 'node:util'
+import { isDeepStrictEqual, types } from 'node:util'
 import { ConclaveError, invalidArgument } from '../errors.js'
 import { type Bytes, describeKey, toText } from './bytes.js'
 import { hidesContents } from './encode-json.js'
@@ -11,11 +11,16 @@ import { parseExactly } from './exact-json.js'
 import { applyJsonChange, getField, isContainer } from './json-change.js'
 import { decodeValue, encodeValue, isJsonCodec, type ValueCodec } from './value-codec.js'
 
+/** With a number, stands for an opaque part while values are compared. Never stored. */
+const OPAQUE = 'conclave:opaque-part:'
+
 /**
  * Returns the bytes that a put of `value` would store. Only with `json()` or `json(schema)`, the
  * parts of `stored` that the caller has not seen as they are, and has not changed, stay.
  *
  * @param stored undefined if `value` is a changed default.
+ * @param received a copy of what the caller got, or its {@link listOpaqueParts}, from before the
+ *   change. Those parts count as unchanged.
  * @throws {ConclaveError} `invalid-value`: the schema rejects the value, or would not read the
  *   change back; `invalid-argument`.
  */
@@ -24,6 +29,7 @@ export function encodeChange<In>(
   key: Uint8Array,
   stored: Uint8Array | undefined,
   value: In,
+  received?: unknown,
 ): Bytes {
   if (!isJsonCodec(codec)) return encodeValue(codec, value)
   const decode = (text: Bytes) => decodeValue(codec, Buffer.from(text), key)
@@ -39,17 +45,19 @@ export function encodeChange<In>(
   const put = isPut ? encodeValue(codec, value) : undefined
   if (put !== undefined && isDeepStrictEqual(decode(put), value)) return put
 
-  const after = attempt(() => toJson(value, true))
+  const after = attempt(() => toJson(value, listOpaqueParts(received), true))
   if (after === undefined) {
     const encoded = encodeValue(codec, value)
     decode(encoded)
     return encoded
   }
 
-  const before = attempt(() => toJson(read))
+  const before = attempt(() => toJson(read, listOpaqueParts(read)))
   const merge = (changed: unknown) =>
     JSON.stringify(applyJsonChange(original?.value, before, changed, refuse, original?.restore))
   const text = put ?? merge(after)
+  // This throws for an opaque part that has moved.
+  if (String(text).includes(OPAQUE)) encodeValue(codec, value)
   const result = decode(text)
   // Only this lets a `Set` pass that the schema has made of a stored array.
   if (isDeepStrictEqual(result, value)) return text
@@ -85,12 +93,32 @@ function isReadBack(forms: unknown[], isPutValid: boolean): boolean {
 }
 
 /**
+ * Returns the objects whose contents no comparison can see, such as an `Intl.DateTimeFormat`, in the
+ * arrays and plain objects of a value.
+ */
+export function listOpaqueParts(value: unknown): object[] {
+  const parts: object[] = []
+  const found = new Set([value])
+  for (const part of found) {
+    if (!isContainer(part) || types.isSet(part) || types.isMap(part)) continue
+    const prototype = Object.getPrototypeOf(part)
+    if (Array.isArray(part) || prototype === null || Object.getPrototypeOf(prototype) === null) {
+      for (const field of Object.values(part)) if (isContainer(field)) found.add(field)
+    } else if (!('toJSON' in part) && hidesContents(part)) parts.push(part)
+  }
+  return parts
+}
+
+/**
  * Returns the JSON value of a schema's output.
  *
+ * @param opaque parts that are represented by their position in this list.
  * @param mustCompare throws if no comparison could see a change of the value.
  */
-function toJson(value: unknown, mustCompare = false): unknown {
+function toJson(value: unknown, opaque: object[] = [], mustCompare = false): unknown {
+  const positions = new Map(opaque.map((part, i) => [part, i]))
   const text = JSON.stringify(value, (_, part) => {
+    if (positions.has(part)) return `${OPAQUE}${positions.get(part)}`
     if (mustCompare && hidesContents(part)) throw invalidArgument('The value cannot be compared.')
     return typeof part === 'bigint' ? String(part) : part
   })

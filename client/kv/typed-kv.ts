@@ -6,7 +6,7 @@ import { invalidArgument } from '../errors.js'
 import type { RequestOptions } from '../options/request-options.js'
 import { Iteration } from '../watch/iteration.js'
 import type { Bytes } from './bytes.js'
-import { encodeChange } from './encode-change.js'
+import { encodeChange, listOpaqueParts } from './encode-change.js'
 import type { GuardedResult, UpdateResult } from './guarded-writes.js'
 import type { KeyValue } from './key-value.js'
 import type { Range } from './range.js'
@@ -24,7 +24,7 @@ import type {
   TtlOptions,
   UpdateOptions,
 } from './requests.js'
-import { encodeValue, type ValueCodec } from './value-codec.js'
+import { encodeValue, isJsonCodec, type ValueCodec } from './value-codec.js'
 
 /** The calls of `KvClient` that a view uses. */
 interface UntypedKv {
@@ -254,10 +254,12 @@ export class TypedKv<Out, In = Out> {
   ): Promise<UpdateResult<TypedKeyValue<Out>>> {
     checkFunction(change, 'change')
     const encoded = async (current: KeyValue | null) => {
-      const value = await change(current && this.#decode(current))
+      const typed = current && this.#decode(current)
+      const received = isJsonCodec(this.#codec) ? listOpaqueParts(typed?.value) : []
+      const value = await change(typed)
       if (value === undefined) return undefined
       if (current === null) return encodeValue(this.#codec, value)
-      return encodeChange(this.#codec, current.key, current.value, value)
+      return encodeChange(this.#codec, current.key, current.value, value, received)
     }
     const result = await this.#kv.update(key, encoded, options)
     return { ...result, prev: result.prev && this.#toTyped(result.prev) }

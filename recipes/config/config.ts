@@ -183,12 +183,13 @@ export class Config<T> extends LastValidValue<T> {
       // Without a default, a deleted key leaves its last value in use.
       const kv = stored ?? (this.isDefault ? undefined : this.#valid.kv)
       // Only the codec can copy an instance of a class.
-      const current = copyData(kv ? kv.decode(this.#codec) : this.getOriginal())
+      const received = kv ? kv.decode(this.#codec) : this.getOriginal()
+      const current = copyData(received)
       isInCallback = true
       const value = await callbacks.measure(() => waiting.race(Promise.resolve(change(current)), 0))
       isInCallback = false
       obstacle = undefined
-      const encoded = encodeChange(this.#codec, Buffer.from(this.key), kv?.value, value)
+      const encoded = encodeChange(this.#codec, Buffer.from(this.key), kv?.value, value, received)
       const bytes = checkDecodable(this.#codec, encoded, this.key)
       const request = { ...options, signal: waiting.signal }
       try {

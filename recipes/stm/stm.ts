@@ -333,7 +333,15 @@ class TransactionRunner<T> {
     }
     const checkSize = () => this.#checkSize(reads, writes)
     const { signal } = this.#waiting
-    const attempt = { reads, writes, seen: new Map(), signal, checkOpen, checkSize }
+    const attempt = {
+      reads,
+      writes,
+      seen: new Map(),
+      received: new Map(),
+      signal,
+      checkOpen,
+      checkSize,
+    }
     this.#waiting.throwIfEnded()
     try {
       this.#bodyReads = reads

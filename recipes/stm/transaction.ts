@@ -18,6 +18,7 @@ import {
   invalidArgument,
   type Known,
 } from '../../client/internal.js'
+import { copyData } from '../core/cached-values.js'
 import { checkCodec, checkInternalCall } from '../core/checks/values.js'
 import { keyRange, keyToText } from './key-range.js'
 import type { ReadSet } from './read-set.js'
@@ -32,6 +33,8 @@ export interface TransactionAttempt {
   readonly writes: WriteSet
   /** The keys whose values the body has read, by their {@link keyToText}. */
   readonly seen: Map<string, KeyValue>
+  /** A copy of the value that the body last got for each of them. */
+  readonly received: Map<KeyValue, unknown>
   readonly signal: AbortSignal
   /** @throws {ConclaveError} `failed-precondition`: the attempt has ended. */
   readonly checkOpen: () => void
@@ -124,12 +127,12 @@ export class Transaction<Out = unknown, In = Out> {
   put(key: Bytes, value: In, options: { readonly lease?: Lease | bigint | undefined } = {}): void {
     checkBytes(key, 'key')
     checkOptionNames(options, PUT_NAMES)
-    const { writes, seen, checkSize } = this.#getOpenAttempt()
+    const { writes, seen, received, checkSize } = this.#getOpenAttempt()
     const read = seen.get(keyToText(key))
     // After a write of its own, the transaction changes that write.
     const current = read && (writes.get(key) ?? { kv: read }).kv
     const bytes = current
-      ? encodeChange(this.#codec, current.key, current.value, value)
+      ? encodeChange(this.#codec, current.key, current.value, value, received.get(current))
       : encodeValue(this.#codec, value)
     writes.put(key, bytes, options.lease ?? 0n)
     checkSize()
@@ -174,6 +177,7 @@ export class Transaction<Out = unknown, In = Out> {
   #decode<T>(kv: KeyValue): T {
     const value = kv.decode(this.#codec)
     this.#attempt.seen.set(keyToText(kv.key), kv)
+    this.#attempt.received.set(kv, copyData(value))
     return value as unknown as T
   }
 }

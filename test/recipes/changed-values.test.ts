@@ -44,6 +44,8 @@ const rules = withSchema((list) => list.map(({ id, on = false }: Value) => ({ id
 const counts = withSchema((all) =>
   Object.fromEntries(Object.keys(all).map((name) => [name, { n: all[name].n }])),
 )
+const createFormat = (timeZone: string) => new Intl.DateTimeFormat('en', { timeZone })
+const zones = withSchema((list) => list.map((one: Value) => ({ ...one, tz: createFormat(one.tz) })))
 const parsed = withSchema(({ n }) => ({ n: BigInt(n.trim()) }))
 const switchOn: Change = (value) => ({ ...value, on: true })
 const LARGE = '9007199254740993'
@@ -93,6 +95,21 @@ const ROWS: Record<string, [string, Codec, Change, string?]> = {
     withSchema((one) => ({ ...one, n: BigInt(one.n) })),
     switchOn,
     '{"n":"5","on":true}',
+  ],
+  'keeps an object without fields that the schema has made': [
+    '[{"tz":"UTC","on":1},{"tz":"Asia/Tokyo","on":2}]',
+    zones,
+    ([a, b]) => [
+      { ...a, on: 2 },
+      { ...b, on: 1 },
+    ],
+    '[{"tz":"UTC","on":2},{"tz":"Asia/Tokyo","on":1}]',
+  ],
+  'removes the right one of them': [
+    '[{"tz":"UTC"},{"tz":"Asia/Tokyo"}]',
+    zones,
+    (list) => list.slice(1),
+    '[{"tz":"Asia/Tokyo"}]',
   ],
   'keeps the digits of a large number': [
     `[{"id":${LARGE}},${LARGE}]`,
@@ -155,6 +172,22 @@ describe.each(Object.entries(CALLS))('%s', (_, call) => {
     expect([outcome, await readText()]).toEqual(
       expected === undefined ? ['invalid-value', stored] : ['changed', expected],
     )
+  })
+
+  test.each<[string, Change]>([
+    ['replaces', (list) => Object.assign(list[0], { tz: createFormat('Europe/Rome') }) && list],
+    [
+      'moves',
+      ([a, b]) => [
+        { ...a, tz: b.tz },
+        { ...b, tz: a.tz },
+      ],
+    ],
+  ])('refuses a change that %s an object without fields', async (_, change) => {
+    const stored = '[{"tz":"UTC","on":1},{"tz":"Asia/Tokyo","on":2}]'
+    await client.kv.put('k', stored)
+    await expect(call(zones, change)).rejects.toMatchObject({ code: 'invalid-argument' })
+    expect(await readText()).toBe(stored)
   })
 })
 
