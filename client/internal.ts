@@ -69,8 +69,8 @@ export {
   BACKLOG_REFUSED,
   BACKLOG_TOO_LARGE,
   type BacklogTxn,
-  encodeBacklogTerms,
 } from './wire/backlog.js'
+export { encodeBacklogTerms } from './wire/encode-backlog-terms.js'
 export {
   type BacklogTerms,
   CompareTarget,

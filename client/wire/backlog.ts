@@ -6,8 +6,8 @@
  * That leaves room to work it off, and for the smaller backlogs of other producers.
  */
 
-import { encodeBytes, type Init } from './codec.js'
-import { BacklogTerms, type TxnRequest } from './generated/rpc.js'
+import type { Init } from './codec.js'
+import type { BacklogTerms, TxnRequest } from './generated/rpc.js'
 import { RpcError, Status } from './status.js'
 
 /** Share of a quota that data and history may fill, if the server does not compact to make room. */
@@ -23,11 +23,6 @@ export interface Backlog {
 export interface BacklogTxn extends Init<TxnRequest> {
   /** Whether it fails with `too-many-requests` instead of waiting for room. Not sent. */
   skipsWait?: boolean
-}
-
-/** Encodes the terms for `TxnRequest.backlogTerms`. */
-export function encodeBacklogTerms(terms: BacklogTerms): Uint8Array {
-  return encodeBytes(BacklogTerms, terms)
 }
 
 /** Start of the text of a refusal. The rest is a sentence for the user. */
