@@ -1,5 +1,18 @@
 /** Keeps the digits of stored numbers that JavaScript would round. */
 
+// The compiler of the documentation site has no types for these yet.
+declare global {
+  interface JSON {
+    parse(
+      text: string,
+      reviver: (key: string, value: unknown, context: { source?: string }) => unknown,
+      // biome-ignore lint/suspicious/noExplicitAny: the overloads of `parse` must agree.
+    ): any
+    rawJSON(text: string): { readonly rawJSON: string }
+    isRawJSON(value: unknown): value is { readonly rawJSON: string }
+  }
+}
+
 /** A parsed text. */
 export interface ExactJson {
   /** Has raw JSON in place of each number that would be rounded. */
