@@ -249,9 +249,13 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   ): Promise<number> {
     const revision = await guardedPut(this.client, key, bytes, modRevision, options)
     noteResponse(this.client)
-    // The write has succeeded, even if the value cannot be brought up to date.
-    await this.#cache.waitFor(revision, { signal: options.signal }).catch(() => {})
+    await this.reached(revision, options.signal)
     return revision
+  }
+
+  /** Waits until this revision has been read. Never rejects, since the write has succeeded. */
+  protected async reached(revision: number, signal?: AbortSignal): Promise<void> {
+    await this.#cache.waitFor(revision, { signal }).catch(() => {})
   }
 
   /** Stops watching the store. Idempotent. */
