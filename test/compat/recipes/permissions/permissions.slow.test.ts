@@ -77,7 +77,11 @@ subject(
           test(`fails without ${missing.access} on ${missing.pattern}`, async () => {
             const rest = grants.filter((grant) => grant !== missing)
             const error = await expectFailure(run(title, rest))
-            expect(error).toMatchObject({ code: 'permission-denied', outcomeUnknown: false })
+            // These go on writing their key in the background.
+            const outcomeUnknown =
+              missing.access === 'write' &&
+              /^(group-membership: join|partitioner|persistent-node: keep)/.test(title)
+            expect(error).toMatchObject({ code: 'permission-denied', outcomeUnknown })
             expect(error.message).toMatch(
               new RegExp(`${missing.access} the [a-z ]+ "${server.keyPrefix}`),
             )
