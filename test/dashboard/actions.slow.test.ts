@@ -54,12 +54,29 @@ describeShop('under faults', { members: 3 }, ({ shop, open }) => {
     await slow.put({ name: 'export', runInMs: 0 })
     await visit('cron?name=slow/export')
     await act('Cancel run')
+    await slow.put({
+      name: 'report',
+      handler: 'export',
+      schedule: '@hourly',
+      overlap: 'buffer-one',
+    })
+    await slow.backfill('report', Date.now() - 86_400_000, Date.now() - 1)
+    await visit('cron?name=slow/report')
+    await act('Stop backfill')
+    slow.handle('pay', () => Promise.reject(new Error('no')))
+    await slow.put({ name: 'pay', attemptsMax: 2, backoffMinMs: 3_600_000 })
+    await slow.trigger('pay')
+    await visit('cron?name=slow/pay')
+    await act('Cancel retries')
 
     const app = new Coordinator({ service: 'brief', client })
     const failing = await app.schedule('sync', '@manually', () => Promise.reject(new Error('no')))
     await failing.trigger('sync')
     await visit('cron?name=brief/sync')
     await act('Run again')
+    // A service without an address would leave no record.
+    await app.register({ address: '127.0.0.1', port: 1 })
+    await app.ready()
     await app.close()
     await visit('services?name=brief')
     await act('Forget')
