@@ -56,7 +56,7 @@ async function runLate(s: Scene, job: Job, allowedMs: number): Promise<number> {
   const pauseMs = Math.min(allowedMs, 70_000) - 500
   const startMs = Math.ceil(s.client.clock.wall() / 1_000) * 1_000 + 1_000
   await s.bed.sleep(startMs - 100 - s.client.clock.wall())
-  const once = { schedule: EVERY_SECOND, startMs, endMs: startMs + 1 }
+  const once = { schedule: `@at ${new Date(startMs).toISOString()}` }
   return (await catchUp(s, { ...once, ...job }, pauseMs + 100)).length > 0 ? allowedMs : 0
 }
 
