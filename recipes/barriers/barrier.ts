@@ -85,7 +85,7 @@ export class Barrier implements AsyncDisposable {
     const label = `The barrier '${this.name}'`
     let mayBeHeld = Promise.resolve(false)
     const hold = async (session: Session | undefined, waiting: WaitContext) => {
-      const put = this.#put(session, waiting)
+      const put = this.#put(session, waiting, options.timeoutMs)
       mayBeHeld = put.then(({ succeeded }) => succeeded, isOutcomeUnknown)
       const { succeeded } = await put
       this.#isHolder ||= succeeded
@@ -165,12 +165,17 @@ export class Barrier implements AsyncDisposable {
   }
 
   /** Creates the key if it does not exist, and retries after transient errors. */
-  async #put(session: Session | undefined, waiting: WaitContext): Promise<CommitResult> {
+  async #put(
+    session: Session | undefined,
+    waiting: WaitContext,
+    timeoutMs: number | undefined,
+  ): Promise<CommitResult> {
     const lease = session?.id ?? 0n
     const transaction = {
       conditions: [compare(this.name).missing()],
       writes: [op.put(this.name, session?.owner ?? '', { lease })],
       reads: [],
+      timeoutMs,
     }
     for (;;) {
       try {

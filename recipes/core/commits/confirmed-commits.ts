@@ -31,6 +31,8 @@ export interface TransactionSpec {
   readonly rebase?: string | undefined
   /** The backlog that the writes add to. Ignored with a marker. */
   readonly backlog?: RecipeBacklog | undefined
+  /** The caller's time limit in milliseconds, which may exceed the client's. Ignored with a marker. */
+  readonly timeoutMs?: number | undefined
 }
 
 /** The outcome of a transaction. */
@@ -259,7 +261,7 @@ export class ConfirmedCommits {
  */
 export async function commitWithoutMarker(
   client: Keyspace,
-  { conditions, writes, reads, rebase, backlog }: TransactionSpec,
+  { conditions, writes, reads, rebase, backlog, timeoutMs }: TransactionSpec,
   waiting: WaitContext,
 ): Promise<CommitResult> {
   const txn = client
@@ -269,7 +271,7 @@ export async function commitWithoutMarker(
     .else(...reads)
   if (rebase !== undefined) txn.allowRebase(rebase)
   if (backlog !== undefined) markBacklog(txn, backlog)
-  return awaitCommit(txn.commit(waiting.requestLimit), waiting)
+  return awaitCommit(txn.commit(waiting.requestLimit ?? { timeoutMs }), waiting)
 }
 
 /** Awaits a commit until its wait ends. */
