@@ -79,8 +79,7 @@ subject(
             const error = await expectFailure(run(title, rest))
             // These go on writing their key in the background.
             const outcomeUnknown =
-              missing.access === 'write' &&
-              /^(group-membership: join|partitioner|persistent-node: keep)/.test(title)
+              /^(group-membership: join|partitioner: own|persistent-node: keep)/.test(title)
             expect(error).toMatchObject({ code: 'permission-denied', outcomeUnknown })
             expect(error.message).toMatch(
               new RegExp(`${missing.access} the [a-z ]+ "${server.keyPrefix}`),
