@@ -205,14 +205,8 @@ export class TokenBucket {
         const bucket = this.#refill(state)
         const count = this.#selectCount(bucket)
         const { tokens: left, atMs, log } = count
-        const before = getTokenRate(count, this.rate)
-        const owed =
-          bucket.overdrawn && atMs < bucket.overdrawn.untilMs ? bucket.overdrawn.permits : 0
-        // What has been used stays used, even if it no longer fits into the bucket.
-        const balance = left - owed + override.burst - before.burst
-        const tokens = Math.min(Math.max(left, balance), override.burst)
-        const permits = tokens - balance
-        const untilMs = atMs + (permits * before.intervalMs) / before.limit
+        const added = Math.max(0, override.burst - getTokenRate(count, this.rate).burst)
+        const tokens = Math.min(left + added, override.burst)
         return {
           text: JSON.stringify({
             ...bucket,
@@ -220,7 +214,6 @@ export class TokenBucket {
             atMs: Math.max(atMs, bucket.atMs),
             log,
             override,
-            overdrawn: permits > 0 ? { permits, untilMs } : undefined,
           }),
         }
       }, waiting)
