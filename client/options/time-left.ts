@@ -5,7 +5,7 @@ import type { Clock } from '../host/clock.js'
 import type { RequestOptions } from './request-options.js'
 
 /**
- * Returns options whose `timeoutMs` counts down from now, to 1 ms. A copy of them stands still.
+ * Returns options whose `timeoutMs` counts down from now, to 1 ms. A copy of them keeps its value.
  * Without a valid `timeoutMs`, returns the same options: each request then has the client's limit.
  */
 export function withTimeLeft<T extends RequestOptions>(clock: Clock, options: T): T {

@@ -65,6 +65,8 @@ export interface KnownCount {
  * higher `burst` takes a permit.
  */
 export interface Bucket extends TokenCount {
+  /** Used permits that a lowered `override` had no room for. A raise before that time repays them. */
+  readonly overdrawn?: { readonly permits: number; readonly untilMs: number } | undefined
   /** Separate counts for other intervals. */
   readonly windows?: readonly TokenCount[]
 }

@@ -205,8 +205,15 @@ export class TokenBucket {
         const bucket = this.#refill(state)
         const count = this.#selectCount(bucket)
         const { tokens: left, atMs, log } = count
-        const added = Math.max(0, override.burst - getTokenRate(count, this.rate).burst)
-        const tokens = Math.min(left + added, override.burst)
+        const before = getTokenRate(count, this.rate)
+        const { overdrawn } = bucket
+        const owed = overdrawn && atMs < overdrawn.untilMs ? overdrawn.permits : 0
+        // What has been used stays used, even if it no longer fits into the bucket.
+        const balance = left - owed + override.burst - before.burst
+        const tokens = Math.min(Math.max(left, balance), override.burst)
+        // A window has that in its log.
+        const permits = override.windowLimit === undefined ? tokens - balance : 0
+        const untilMs = atMs + (permits * before.intervalMs) / before.limit
         return {
           text: JSON.stringify({
             ...bucket,
@@ -214,6 +221,7 @@ export class TokenBucket {
             atMs: Math.max(atMs, bucket.atMs),
             log,
             override,
+            overdrawn: permits > 0 ? { permits, untilMs } : undefined,
           }),
         }
       }, waiting)

@@ -126,3 +126,16 @@ test('a waiting call fails once setLimit has put the limit below its permits', a
   await sim.settle(limiter.setLimit({ ...RATE, limit: 2 }))
   expect(await sim.settle(failure)).toBe('invalid-argument')
 })
+
+test('lowering and raising a bucket in turn creates no permits', async () => {
+  const rate = (limit: number) => ({ limit, burst: limit, intervalMs: 86_400_000 })
+  const limiter = new RateLimiter(sim.worker('plans').client, 'plans', rate(5))
+  const granted = []
+  for (const limit of [5, 20, 5, 20, 5, 30]) {
+    await sim.settle(limiter.setLimit(rate(limit)))
+    let count = 0
+    while (await sim.settle(limiter.tryAcquire())) count++
+    granted.push(count)
+  }
+  expect(granted).toEqual([5, 15, 0, 0, 0, 10])
+})

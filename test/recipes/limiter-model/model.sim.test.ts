@@ -6,8 +6,12 @@ import fc from '../../support/fast-check.js'
 import { plans } from './plans.js'
 import { runPlan } from './run-plan.js'
 
-/** After a reset, one of two concurrent calls was refused by the count from before. */
-const FAILED_SEEDS = [351]
+const FAILED_SEEDS = [
+  // After a reset, one of two concurrent calls was refused by the count from before.
+  351,
+  // A window that was lowered and raised counted its permits twice.
+  16_280_132,
+]
 
 test.each([...FAILED_SEEDS, ...listSeeds(40, 200)])('the plan of seed %d', (seed) =>
   fc.assert(fc.property(plans, runPlan), { seed, numRuns: 1, plugins: [fc.unbiased()] }),
