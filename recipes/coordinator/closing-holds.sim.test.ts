@@ -158,3 +158,18 @@ test.each<[string, (app: Coordinator) => Promise<Held>]>([
     expect(await sim.settle(queue.length())).toBe(readsSignal ? 1 : 0)
   }
 })
+
+test('after a signal, a start that needs its job goes on only when the running item has ended', async () => {
+  const { app, sleep } = sim.createInstance('a')
+  const events: string[] = []
+  await sim.settle(app.queue('mails').enqueue(1))
+  app.queue('mails').consume((_item) => sleep(3_000).then(() => void events.push('item')))
+  await sim.run(1_000)
+  // With a listener of the program's own, the process does not exit.
+  process.once('SIGTERM', () => {})
+  app.closeOnSignals()
+  process.emit('SIGTERM', 'SIGTERM')
+  const start = app.schedule('report', '@daily', () => {}).then((cron) => cron.trigger('report'))
+  await sim.settle(start.catch(() => events.push('error')))
+  expect(events).toEqual(['item', 'error'])
+})

@@ -25,6 +25,11 @@ export class OwnServers {
     owner.add({ leave: () => this.#startClosing(), end: () => this.#end() })
   }
 
+  /** Whether a request may be running. A server that is not one of Node's does not show that. */
+  get isBusy(): boolean {
+    return this.#busyCount! > 0 || this.#connections.values().some((one) => one?.isBusy ?? true)
+  }
+
   /** Takes care of a server's connections. Its framework makes it stop listening. */
   track(server: unknown): void {
     if (!this.#connections.has(server))

@@ -141,9 +141,14 @@ export class Owner implements CallbackOwner {
   readonly rethrow = async (error: unknown): Promise<never> => {
     const isClosedError = hasCode(error, 'closed') && this.hasReached('draining')
     const isFromClosing = this.hasReached(isClosedError ? 'settling' : 'aborting')
-    if (isFromClosing && this.isClosingOnSignal && this.phase !== 'closed' && !isCalledBack(this))
-      await new Promise<void>((end) => this.add({ end }))
+    if (isFromClosing) await this.outlastSignal()
     throw isClosedError ? this.createClosedError() : error
+  }
+
+  /** While a signal closes, holds back any caller but a callback or listener until the end. */
+  outlastSignal(): Promise<void> | undefined {
+    if (!this.isClosingOnSignal || this.phase === 'closed' || isCalledBack(this)) return undefined
+    return new Promise((end) => this.add({ end }))
   }
 
   /** Acquires a lock or a permit, unless closing refuses it. */

@@ -88,6 +88,11 @@ export class ServerConnections {
       )
   }
 
+  /** Whether a request may be running. */
+  get isBusy(): boolean {
+    return this.#connections.values().some((one) => this.#isInUse(one, undefined))
+  }
+
   /**
    * Closes connections until {@link end}. The owner of the server makes it stop listening.
    *
