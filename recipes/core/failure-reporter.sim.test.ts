@@ -14,16 +14,22 @@ import {
   PersistentNode,
   Queue,
   Registry,
+  type Service,
   Topic,
 } from '../index.js'
 import { FailureReporter } from './failure-reporter.js'
 
 let sim: SessionSimulation
+/** A view without listeners would close when it is garbage collected. */
+let view: Service | undefined
 
 beforeEach(async () => {
   sim = await SessionSimulation.start()
 })
-afterEach(() => sim.stop())
+afterEach(() => {
+  view?.close()
+  return sim.stop()
+})
 
 /** Background work that may emit events. */
 type StartedWork = {
@@ -60,7 +66,7 @@ const WORK: Readonly<Record<string, (worker: Worker) => StartedWork>> = {
     return {}
   },
   'Registry.service': ({ client }) => {
-    new Registry(client, 'a').service('s')
+    view = new Registry(client, 'a').service('s')
     return {}
   },
   Config: ({ client }) => {
@@ -119,8 +125,8 @@ describe('without a listener, an outage and its end are logged once each', () =>
     await sim.run(60_000)
     if (name === 'lock' || name === 'LeaderSelector')
       expect(lines.shift()).toMatch(/^This process lost .*'a'. The cluster did not respond/)
-    // A call that finished before the outage does not notice it.
-    expect(lines.length === 0 ? OUTAGE : lines).toEqual(OUTAGE)
+    // These calls have finished before the outage.
+    expect(lines).toEqual(name === 'lock' || name === 'Barrier.wait' ? [] : OUTAGE)
   })
 
   test('all recipes together, on one client', async () => {
