@@ -311,6 +311,49 @@ test.each([[['flow', 7]], [['a,b', 'c/d']], [['50%2C', 1]], ['a,b'], ['a%2Fb']])
   },
 )
 
+describe("the names 'a,b' and ['a', 'b']", () => {
+  const NAMES = ['a,b', ['a', 'b']] as const
+
+  test.each([0, 1])('are one job, if name %d comes first', async (first) => {
+    const [a, b] = ['a', 'b'].map((one) => sim.createInstance(one).app)
+    let runs = 0
+    const cron = await sim.settle(a!.schedule(NAMES[first]!, YEARLY, () => runs++))
+    await sim.settle(b!.schedule(NAMES[1 - first]!, YEARLY, () => runs++))
+    for (const name of NAMES) await sim.settle(cron.trigger(name))
+    await sim.run(1_000)
+    expect([runs, await listJobs()]).toMatchObject([2, [{ job: { name: 'a,b' } }]])
+  })
+
+  test('stay two jobs that can be told apart, if both are stored', async () => {
+    const { app } = sim.createInstance('a')
+    const declaration = { digest: 'old', replaced: [] }
+    for (const name of ['a%2Cb', 'a,b']) {
+      const record = JSON.stringify({ name, schedule: YEARLY, sinceMs: 1, declaration })
+      await sim.settle(operator.kv.put(`conclave/cron/${app.service}/jobs/${name}`, record))
+    }
+    const runs: number[] = []
+    const [cron] = await sim.settle(
+      Promise.all(NAMES.map((name, i) => app.schedule(name, YEARLY, () => runs.push(i)))),
+    )
+    for (const name of NAMES) await sim.settle(cron!.trigger(name).then(() => cron!.jobs()))
+    for (const { name } of await listJobs()) {
+      await sim.run(1_000)
+      const opened = await sim.settle(new Inspector(operator).openJob(name))
+      await sim.settle(opened.cron.trigger(opened.job))
+      expect(opened.name).toBe(name)
+    }
+    await sim.run(1_000)
+    expect(runs).toEqual([0, 1, 0, 1])
+  })
+
+  test('are checked at once, also while the cluster is down', async () => {
+    const { app, worker } = sim.createInstance('a')
+    void worker.injectFault('Txn', 'held')
+    const call = app.schedule(NAMES[1], 'often', never)
+    await expect(call).rejects.toMatchObject({ code: 'invalid-argument' })
+  })
+})
+
 describe('cancel', () => {
   /** Starts a run with attempts left, and returns the `Cron` of another process. */
   async function startRun(work: (run: RunContext) => unknown) {

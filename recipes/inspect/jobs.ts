@@ -42,6 +42,8 @@ interface FoundJob {
   readonly path: string
   readonly job: string
   readonly kv: KeyValue
+  /** Whether its name is the segment of another job with that name. It then goes by its own segment. */
+  readonly hasTwin?: boolean
 }
 
 /** How late a tick may be before it counts as overdue. A stand-in takes over after 2 s. */
@@ -113,7 +115,7 @@ export class JobReader {
       ({ path, job }) => `${path}/${job}`,
       (one) => this.#toName(one),
     )
-    return { items: await this.#summarize(items), next }
+    return { items: await this.#summarize(await this.#markTwins(items)), next }
   }
 
   async get(name: string): Promise<JobSummary> {
@@ -223,7 +225,9 @@ export class JobReader {
 
   async openJob(name: string) {
     const found = await this.#resolve(name)
-    return { cron: this.#open(found.path), job: spell(found), name: this.#toName(found) }
+    const [cron, job] = [this.#open(found.path), spell(found)]
+    cron.knownSegments.set(job, found.job)
+    return { cron, job, name: this.#toName(found) }
   }
 
   async #readLost(found: FoundJob): Promise<RunRecord[]> {
@@ -269,7 +273,7 @@ export class JobReader {
   }
 
   #toName(found: FoundJob): string {
-    return `${this.#catalog.toName(found.path)}/${spell(found)}`
+    return `${this.#catalog.toName(found.path)}/${found.hasTwin ? found.job : spell(found)}`
   }
 
   /** A name can contain `/`, so each one may end the group. The longest group comes first. */
@@ -299,8 +303,20 @@ export class JobReader {
     const found = read.flatMap(({ kvs }, i) =>
       kvs.filter(isJobRecord).map((kv) => ({ ...wanted[i]!, kv })),
     )
-    const named = found.filter((one) => spell(one) === name)
-    return named.length > 0 ? named : found.filter(({ job }) => job === name)
+    const marked = await this.#markTwins(found)
+    const named = marked.filter((one) => spell(one) === name && !one.hasTwin)
+    return named.length > 0 ? named : marked.filter(({ job }) => job === name)
+  }
+
+  /** Both `'a,b'` and `['a', 'b']` are stored if 0.7 has declared them, or two nodes at once. */
+  async #markTwins(jobs: readonly FoundJob[]): Promise<FoundJob[]> {
+    const read = await this.#reader.readEach(jobs, (one) =>
+      spell(one) === one.job ? [] : [[toKeys(one.path).job(spell(one))]],
+    )
+    return jobs.map((one, i) => {
+      const [kv, job] = [read[i]![0]?.kvs[0], spell(one)]
+      return { ...one, hasTwin: kv !== undefined && spell({ ...one, job, kv }) === job }
+    })
   }
 
   async #summarize(jobs: readonly FoundJob[]): Promise<JobSummary[]> {

@@ -1,13 +1,14 @@
 /**
  * Finds the segment of the job that a coordinator's call means. A name in parts is shown with commas,
- * so the text `'flow,7'` stands for the job `['flow', 7]` if that exists.
+ * so `'flow,7'` and `['flow', 7]` are one job, with the segment of the name that came first. If both
+ * are stored, each name means its own.
  */
 
 import type { Keyspace } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { isTransient } from '../../core/errors.js'
-import { decodeName, encodeName, listSegments, type Name } from '../../core/name.js'
-import { findStoredSegment } from './job-names.js'
+import { decodeName, type Name } from '../../core/name.js'
+import { listAlikeSegments, readAlikeSegments, showName } from './job-names.js'
 import type { CronKeys } from './keys.js'
 
 const RETRY_MS = 200
@@ -18,7 +19,7 @@ export class DeclaredNames {
   readonly #keys: CronKeys
   readonly #isDeclared: (segment: string) => boolean
   /** Later calls for a name wait for the same read, and so keep their order. */
-  readonly #reads = new Map<string, Promise<string>>()
+  readonly #reads = new Map<string, Promise<string[]>>()
 
   constructor(client: Keyspace, keys: CronKeys, isDeclared: (segment: string) => boolean) {
     this.#client = client
@@ -29,29 +30,31 @@ export class DeclaredNames {
   /**
    * Calls `work` with the segment, at once unless the store has to be read.
    *
-   * @param mayRead whether a text can also stand for a job that only other nodes declare.
+   * @param beforeRead may refuse the call. Without it, only the jobs of this node count.
    */
-  use<T>(name: Name, mayRead: boolean, work: (segment: string) => Promise<T>): Promise<T> {
-    const own = encodeName(name)
-    const shown = typeof name === 'string' ? name : decodeName(own)
-    const others = [...listSegments(shown), shown].filter(
-      (one) => one !== own && !/[/@]/.test(one) && decodeName(one) === shown,
-    )
-    const declared = [own, ...others].find(this.#isDeclared)
+  use<T>(name: Name, work: (segment: string) => Promise<T>, beforeRead?: () => void): Promise<T> {
+    const [[own, ...alike], shown] = [listAlikeSegments(name) as [string], showName(name)]
+    const others = alike.filter((one) => decodeName(one) === shown)
+    const choose = (stored: readonly string[]) =>
+      stored.includes(own) ? own : ([own, ...others].find(this.#isDeclared) ?? stored[0] ?? own)
     let read = this.#reads.get(shown)
-    if (!read && !declared && mayRead && name === shown && others.length > 0) {
-      read = this.#read(shown)
-      const forget = () => this.#reads.delete(shown)
-      this.#reads.set(shown, read)
-      read.then(forget, forget)
+    if (beforeRead && others.length > 0 && !this.#isDeclared(own)) {
+      beforeRead()
+      if (!read) {
+        read = this.#read(name)
+        const forget = () => this.#reads.delete(shown)
+        this.#reads.set(shown, read)
+        read.then(forget, forget)
+      }
     }
-    return read?.then(work) ?? work(declared ?? own)
+    return read?.then((stored) => work(choose(stored))) ?? work(choose([]))
   }
 
-  async #read(name: string): Promise<string> {
+  async #read(name: Name): Promise<string[]> {
     for (;;) {
       try {
-        return (await findStoredSegment(this.#client, this.#keys, name, {})) ?? encodeName(name)
+        const stored = await readAlikeSegments(this.#client, this.#keys, name, {})
+        return stored.filter((one) => decodeName(one) === showName(name))
       } catch (error) {
         if (!isTransient(error) || this.#client.closed) throw error
       }

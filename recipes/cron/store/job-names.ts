@@ -29,9 +29,20 @@ export function toSegment(name: Name, label = 'name'): string {
   return /[/@]/.test(name as string) ? encodeName(name) : (name as string)
 }
 
+/** Returns the text that is shown for a name. */
+export function showName(name: Name): string {
+  return typeof name === 'string' ? name : decodeName(encodeName(name))
+}
+
+/** Lists the segments of the jobs that can be shown like this name, the name's own first. */
+export function listAlikeSegments(name: Name): string[] {
+  const shown = showName(name)
+  return [...new Set([encodeName(name), ...listSegments(shown), toSegment(shown)])]
+}
+
 /**
  * Returns the segment of the job with this name, or else that of {@link toSegment}. Only a name
- * with `%` or `,` needs a read.
+ * that is shown with `%` or `,` needs a read.
  */
 export async function findSegment(
   client: Keyspace,
@@ -40,23 +51,21 @@ export async function findSegment(
   options: RequestOptions,
 ): Promise<string> {
   const fallback = toSegment(name)
-  if (typeof name !== 'string' || listSegments(name).every((one) => one === fallback))
-    return fallback
-  return (await findStoredSegment(client, keys, name, options)) ?? fallback
+  if (listAlikeSegments(name).length === 1) return fallback
+  return (await readAlikeSegments(client, keys, name, options))[0] ?? fallback
 }
 
-/** Returns the segment of the stored job that is shown with this name. */
-export async function findStoredSegment(
+/** Returns those of {@link listAlikeSegments} whose stored job is shown like this name. */
+export async function readAlikeSegments(
   client: Keyspace,
   keys: CronKeys,
-  name: string,
+  name: Name,
   options: RequestOptions,
-): Promise<string | undefined> {
-  for (const segment of new Set([...listSegments(name), toSegment(name)])) {
-    const kv = await client.kv.get(keys.job(segment), pickRequestOptions(options))
-    if (kv !== null && spellJob(kv.decode(jobCodec)) === name) return segment
-  }
-  return undefined
+): Promise<string[]> {
+  const segments = listAlikeSegments(name)
+  const read = (one: string) => client.kv.get(keys.job(one), pickRequestOptions(options))
+  const kvs = await Promise.all(segments.map(read))
+  return segments.filter((_, i) => kvs[i] && spellJob(kvs[i].decode(jobCodec)) === showName(name))
 }
 
 /** Returns a job with the segments for its name and for `after`, and with their spelling if that differs. */
