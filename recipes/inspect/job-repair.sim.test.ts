@@ -3,8 +3,11 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { CronSimulation } from '../../test/support/simulated-cluster/cron-simulation.js'
 import { readFindingLines } from '../../test/support/simulated-cluster/findings.js'
+import { runName } from '../cron/store/keys.js'
+import { toSpan } from '../cron/store/repairs.js'
 import { toRowId } from '../cron/store/rows.js'
 import { Inspector } from '../index.js'
+import { mergeHistory } from './wording.js'
 
 let sim: CronSimulation
 
@@ -56,6 +59,36 @@ test('a row of paused ticks is repaired once, also after its runs have left the 
   expect([sim.calls.length, items.length < 20]).toEqual([row.count, true])
   expect([row.count >= 200, dropped]).toEqual([true, [{ ...row, isRepaired: true }]])
 })
+
+test.each([1, 2, 20])(
+  'pages of %d rows list the repairs in the order in which they ran',
+  async (limit) => {
+    const a = sim.createNode('a')
+    const inspector = new Inspector(a.worker.client)
+    const ran: number[] = []
+    a.cron.handle(
+      'work',
+      ({ scheduledMs }) => ran.unshift(scheduledMs) <= 3 && Promise.reject(new Error('no')),
+    )
+    await sim.settle(a.cron.start())
+    await sim.put(a, { name: 'work', schedule: '* * * * * *', runsMax: 6 })
+    await sim.run(4_500)
+    const [third, , first] = ran.slice(-3)
+    for (const ms of [third!, first!]) {
+      await sim.settle(inspector.rerun('work', runName(ms)))
+      await sim.run(100)
+    }
+    await sim.run(3_000)
+    const shown: number[] = []
+    let after: string | undefined
+    do {
+      const page = await sim.settle(inspector.runs('work', { limit, after }))
+      shown.push(...mergeHistory(page.items, page.dropped).map((row) => toSpan(row).fromMs))
+      after = page.next
+    } while (after)
+    expect([shown.length, shown]).toEqual([8, ran])
+  },
+)
 
 test('a rerun has the data of its trigger, and is refused if the history lacks that', async () => {
   const a = sim.createNode('a')

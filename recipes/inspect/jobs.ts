@@ -30,7 +30,7 @@ import {
   type Slice,
   toFiltered,
 } from './catalog.js'
-import { readRepairs } from './job-history.js'
+import { readRepairs, readRuns } from './job-history.js'
 import { findTroubles, listPausedTicks } from './job-troubles.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
@@ -127,13 +127,11 @@ export class JobReader {
     const found = await this.#resolve(name)
     const { path, job } = found
     const prefix = toKeys(path).historyPrefix(job)
-    const range = after ? { from: prefix, to: prefix + after } : { prefix }
-    const { kvs } = await this.#reader.read(range, { ...NEWEST, limit: countRowsToRead(slice) })
     const { items, next } = toFiltered(
-      kvs,
+      await readRuns(this.#reader, prefix, countRowsToRead(slice), after || undefined),
       slice,
-      (kv) => kv.keyString.slice(prefix.length),
-      (kv) =>
+      ({ cursor }) => cursor,
+      ({ kv }) =>
         parseRun(kv, job)
           .map(({ outcome, failure }) => `${outcome} ${failure?.message ?? ''}`)
           .join(),
@@ -142,7 +140,7 @@ export class JobReader {
     const dropped = (await this.#readDropped(found))
       .filter(({ row }) => row.fromMs >= fromMs! && !(row.fromMs >= toMs!))
       .filter(({ row: { cause } }) => passesFilter(slice, DROP_CAUSES[cause].outcome, cause))
-    const parseRow = (kv: KeyValue) =>
+    const parseRow = ({ kv }: { kv: KeyValue }) =>
       parseRun(kv, spell(found)).map((row) => ({ row, revision: kv.modRevision }))
     const runs = items.flatMap(parseRow)
     const mark = await readRepairs(this.#reader, toKeys(path), job, [...runs, ...dropped])

@@ -1,6 +1,8 @@
 /** Formats durations, times and counts for people. The commands and the dashboard's page share it. */
 
 import { DROP_CAUSES, type DroppedTicks } from '../cron/store/dropped-ticks.js'
+import type { RunRecord } from '../cron/store/records.js'
+import { isNamedAsRepair } from '../cron/store/rows.js'
 import type { QueueLimits } from '../queue/store/limits.js'
 import type { Contender, JobSummary } from './summaries.js'
 
@@ -60,12 +62,15 @@ export function describeRerun({ name, runs }: { name: string; runs: number }): s
     : `Nothing to run: each time of that row of '${name}' has succeeded, waits or is running.`
 }
 
-/** Puts the series of dropped ticks between the runs of a history, newest first. */
+/** Puts the series of dropped ticks between the runs of a history, newest first. A repair counts from its start. */
 export function mergeHistory<
-  Run extends { readonly scheduledMs: number },
+  Run extends Pick<RunRecord, 'run' | 'scheduledMs' | 'startedMs'>,
   Ticks extends DroppedTicks,
 >(runs: readonly Run[], dropped: readonly Ticks[]): (Run | Ticks)[] {
-  const toTime = (row: Run | DroppedTicks) => ('fromMs' in row ? row.fromMs : row.scheduledMs)
+  const toTime = (row: Run | DroppedTicks) => {
+    if ('fromMs' in row) return row.fromMs
+    return isNamedAsRepair(row.run) ? row.startedMs : row.scheduledMs
+  }
   return [...runs, ...dropped].sort((a, b) => toTime(b) - toTime(a))
 }
 

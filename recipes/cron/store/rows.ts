@@ -27,6 +27,11 @@ export function isRepair({ cause, run }: Pick<RunRecord, 'cause' | 'run'>): bool
   return cause === 'backfill' && run.includes(REPAIR)
 }
 
+/** Whether a run's name is that of a repair, or of a run that follows one with `after`. */
+export function isNamedAsRepair(run: string): boolean {
+  return /^\d+-[\da-f]{8,}-repair/.test(run)
+}
+
 /**
  * Returns what tells a row and its repairs from other rows of the same time: nothing for a tick, and
  * otherwise the end of the first run's name.

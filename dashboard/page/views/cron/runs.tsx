@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact'
 import { DROP_CAUSES } from '../../../../recipes/cron/store/dropped-ticks.js'
-import { isRepair, isRepairable } from '../../../../recipes/cron/store/rows.js'
+import { isNamedAsRepair, isRepair, isRepairable } from '../../../../recipes/cron/store/rows.js'
 import { mergeHistory } from '../../../../recipes/inspect/wording.js'
 import { Badge, Muted, Name, When } from '../../components/inline.js'
 import { Card, Empty, Loaded } from '../../components/layout.js'
@@ -103,7 +103,8 @@ function RunBadges({ run }: { run: Run }) {
       {'outcome' in run ? <Outcome {...run} /> : <Badge tone="info">{active}</Badge>}{' '}
       {'cause' in run && run.cause !== 'tick' && (
         <Badge>{isRepair(run) ? 'repair' : run.cause}</Badge>
-      )}{' '}
+      )}
+      {!('cause' in run) && isNamedAsRepair(run.run) && <Badge>repair</Badge>}{' '}
       {run.attempt > 1 && <Badge>attempt {run.attempt}</Badge>}
     </>
   )
