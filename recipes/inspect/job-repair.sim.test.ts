@@ -159,3 +159,60 @@ test('a job that pauseOnFailure has stopped is a finding until it is resumed', a
   await sim.settle(a.cron.resume({ job: 'work' }))
   expect(await sim.settle(readFindingLines(a.worker.client))).toEqual([])
 })
+
+test.each([
+  ['pauses', true],
+  ['pauses', false],
+  ['changes in a pause', true],
+  ['changes in a pause', false],
+  ['changes', false],
+])('after twelve %s, each tick has run or has one row; with a node: %s', async (kind, hasNode) => {
+  const a = sim.createNode('a', { work: 0 })
+  const inspector = new Inspector(a.worker.client)
+  if (hasNode) await sim.settle(a.cron.start())
+  const put = (i: number) => sim.put(a, { name: 'work', schedule: `${i % 2}/2 * * * * *` })
+  await sim.run(2_500 - (sim.wallMs % 2_000))
+  await put(0)
+  if (kind === 'changes in a pause') await sim.settle(a.cron.pause({ job: 'work' }))
+  for (let i = 1; i <= 12; i++) {
+    if (kind === 'pauses') await sim.settle(a.cron.pause({ job: 'work' }))
+    await sim.run(2_000)
+    if (kind === 'pauses') await sim.settle(a.cron.resume({ job: 'work' }))
+    await sim.run(2_000)
+    if (kind !== 'pauses') await put(i)
+  }
+  await sim.put(a, { name: 'work' })
+  await sim.settle(a.cron.start())
+  await sim.run(1_000)
+  const { dropped } = await sim.settle(inspector.runs('work'))
+  expect(dropped.reduce((sum, { count }) => sum + count, sim.calls.length)).toBe(24)
+})
+
+test('a row of paused ticks stays repaired after its pause is no longer kept', async () => {
+  const a = await sim.startNode('a', { work: 0 })
+  const inspector = new Inspector(a.worker.client)
+  const readOldest = async () => (await sim.settle(inspector.runs('work'))).dropped.at(-1)!
+  await sim.put(a, { name: 'work', schedule: '* * * * * *' })
+  let id = ''
+  for (let i = 0; i < 9; i++) {
+    await sim.settle(a.cron.pause({ job: 'work' }))
+    await sim.run(1_500)
+    id ||= toRowId(await readOldest())
+    if (i === 0) await sim.settle(inspector.rerun('work', id))
+    await sim.run(100)
+    await sim.settle(a.cron.resume({ job: 'work' }))
+    await sim.run(1_400)
+  }
+  expect(await sim.settle(inspector.rerun('work', id))).toMatchObject({ runs: 0 })
+})
+
+test('the record of a job does not grow with the changes whose ticks have run', async () => {
+  const a = await sim.startNode('a', { work: 0 })
+  const sizes: number[] = []
+  for (let i = 0; i < 20; i++) {
+    await sim.put(a, { name: 'work', runAtMs: sim.wallMs + (i < 10 ? 100 : 60_000) })
+    await sim.run(200)
+    sizes.push((await sim.settle(a.worker.client.kv.get('cron/g/jobs/work')))!.value.length)
+  }
+  expect(Math.max(...sizes)).toBeLessThan(sizes[4]! + 20)
+})

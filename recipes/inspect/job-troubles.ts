@@ -1,17 +1,9 @@
-/** Finds what keeps the ticks of a job from running, and which ticks have not run. */
+/** Finds what keeps the ticks of a job from running. */
 
-import {
-  type DroppedTicks,
-  findOpenSeries,
-  summarizeTicks,
-  toDroppedTicks,
-} from '../cron/store/dropped-ticks.js'
-import { isSingle } from '../cron/store/job.js'
+import { findOpenSeries, toDroppedTicks } from '../cron/store/dropped-ticks.js'
 import { computeCountedUpToMs } from '../cron/store/job-times.js'
 import type { LiveIndex } from '../cron/store/live-index.js'
-import { listDroppingPeriods, PERIODS_MAX } from '../cron/store/pause-record.js'
 import { isOwed, isSharedLane } from '../cron/store/placement.js'
-import { createTicks } from '../cron/store/ticks.js'
 import type { JobSummary } from './summaries.js'
 
 /** How far ahead the last handled tick may be, as between clocks that nearly agree. */
@@ -66,32 +58,4 @@ function findStrandedRun(index: LiveIndex, name: string, nowMs: number): Trouble
     }
   }
   return latest
-}
-
-/** Lists the ticks that came due in pauses, under the schedules that the job keeps. No step stores them. */
-export function listPausedTicks(index: LiveIndex, name: string, nowMs: number): DroppedTicks[] {
-  const { value } = index.jobs.get(name)!
-  const schedules = [
-    ...(value.times?.earlier ?? []),
-    { ...value, untilMs: Number.POSITIVE_INFINITY },
-  ]
-  return schedules.flatMap((schedule) => {
-    if (schedule.schedule === undefined) return []
-    const job = { ...schedule, name }
-    return index.pausesFor(name).flatMap((stored) => {
-      if (stored === undefined) return []
-      const { paused, atMs } = stored.value
-      // The oldest period may be several merged ones, and one from 1970 has an unknown start.
-      const ended = listDroppingPeriods(job, [stored]).slice(1 - PERIODS_MAX)
-      const periods = ended.filter(([fromMs]) => fromMs > 0)
-      if (paused && !isSingle(job)) periods.push([atMs, nowMs])
-      return periods.flatMap(([fromMs, toMs]) => {
-        const untilMs = Math.min(toMs, job.untilMs)
-        return (
-          summarizeTicks(createTicks(job), Math.max(fromMs, job.sinceMs), untilMs + 1, 'paused') ??
-          []
-        )
-      })
-    })
-  })
 }

@@ -16,6 +16,7 @@ import { CronKeys, parseJobKey, parseLaneName, WHOLE_GROUP } from '../cron/store
 import { LiveIndex } from '../cron/store/live-index.js'
 import { addLostRuns, createOrphanRunRecord, listLostRuns } from '../cron/store/lost-runs.js'
 import { listDroppingPeriods } from '../cron/store/pause-record.js'
+import { listPausedTicks } from '../cron/store/paused-ticks.js'
 import { listNodeRanges } from '../cron/store/read-group.js'
 import type { RunRecord } from '../cron/store/records.js'
 import type { StoredRow } from '../cron/store/repairs.js'
@@ -31,7 +32,7 @@ import {
   toFiltered,
 } from './catalog.js'
 import { readRepairs, readRuns } from './job-history.js'
-import { findTroubles, listPausedTicks } from './job-troubles.js'
+import { findTroubles } from './job-troubles.js'
 import { toSpan } from './key-spans.js'
 import type { Read, Reader } from './reader.js'
 import { createValueTest, type Recognize, searchPaths } from './search.js'
@@ -239,27 +240,33 @@ export class JobReader {
 
   async #readDropped({ path, job, kv }: FoundJob): Promise<StoredRow<DroppedRow>[]> {
     const keys = toKeys(path)
-    const [series, ...pauses] = await this.#reader.readMany([
+    const [series, ...live] = await this.#reader.readMany([
       [
         { from: keys.droppedPrefix(job), to: keys.standingOf(job).prefix },
         { ...NEWEST, limit: SERIES_MAX },
       ],
       [keys.pause(job)],
       [keys.pause(WHOLE_GROUP)],
+      [keys.state({ job, lane: '' })],
     ])
     const index = new LiveIndex(keys)
-    for (const one of [kv, ...pauses.flatMap(({ kvs }) => kvs)]) index.put(one)
+    for (const one of [kv, ...live.flatMap(({ kvs }) => kvs)]) index.put(one)
+    const state = index.findLane({ job, lane: '' })?.state
+    const records = { job: index.jobs.get(job)!, state, pauses: index.pausesFor(job) }
+    const paused = listPausedTicks(records, (await this.#reader.findNowMs()) ?? 0, true)
     // A version before 0.5 leaves these keys behind when it removes a job.
     const stored = series!.kvs
       .filter(({ modRevision }) => modRevision > kv.createRevision)
       .flatMap((one) => {
-        const ticks = toDroppedTicks(parseValue(one))
+        const value = parseValue(one)
+        const kept = toDroppedTicks(readProperty(value, 'paused'))
+        if (kept && !paused.some(({ fromMs }) => fromMs === kept.fromMs)) paused.push(kept)
+        const ticks = toDroppedTicks(value)
         const { lane } = parseLaneName(one.keyString.slice(keys.droppedPrefix(job).length))
         return ticks
           ? [{ row: { ...ticks, ...(lane && { lane }) }, revision: one.createRevision }]
           : []
       })
-    const paused = listPausedTicks(index, job, (await this.#reader.findNowMs()) ?? 0)
     return [...stored, ...paused.map((row) => ({ row, revision: 0 }))]
       .sort((a, b) => b.row.fromMs - a.row.fromMs)
       .slice(0, SERIES_MAX)

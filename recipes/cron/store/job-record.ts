@@ -3,9 +3,13 @@
 import { isSameRecord } from './codecs.js'
 import type { CronJob, EarlierSchedule, JobRecord } from './job.js'
 import { computeRunAtMs, hasSameDueTicks } from './job-times.js'
+import type { LaneState } from './records.js'
+import type { StoredRecord } from './stored-record.js'
 import { createTicks } from './ticks.js'
 
-const EARLIER_MAX = 4
+/** A job keeps this many earlier schedules for repairs, and more while their ticks are unhandled. */
+export const EARLIER_MIN = 4
+const EARLIER_MAX = 100
 
 /** The current record of a job. */
 export interface StoredJob {
@@ -52,5 +56,26 @@ function listEarlierSchedules(
   const { earlier = [], revision = times ? modRevision : 0 } = times ?? {}
   if (earlier.length === 0 && !(createTicks(value).next(sinceMs)! <= untilMs)) return []
   const ticks = { schedule, timeZone, dst, runAtMs, startMs, endMs, runsMax, nodes, sinceMs }
-  return [...earlier, { ...ticks, revision, untilMs }].slice(-EARLIER_MAX)
+  // The node that has stored a declaration has then handled the schedules before it.
+  return [...earlier, { ...ticks, revision, untilMs }].slice(
+    value.declaration ? -EARLIER_MIN : -EARLIER_MAX,
+  )
+}
+
+/** Leaves out the oldest schedules of a new record, as far as no tick of theirs is unhandled. */
+export function trimSchedules(record: JobRecord, states: StoredRecord<LaneState>[]): JobRecord {
+  const earlier = record.times!.earlier!
+  const isNeeded = (one: EarlierSchedule, i: number) => {
+    if (i >= earlier.length - EARLIER_MIN) return true
+    const behind = states.filter(({ modRevision }) => modRevision < earlier[i + 1]!.revision)
+    const counted = behind.map(({ modRevision, value }) =>
+      modRevision < one.revision ? 0 : value.lastMs,
+    )
+    const afterMs = Math.max(one.sinceMs, states.length > 0 ? Math.min(one.untilMs, ...counted) : 0)
+    return createTicks({ ...one, name: record.name }).next(afterMs)! <= one.untilMs
+  }
+  return {
+    ...record,
+    times: { ...record.times!, earlier: earlier.slice(earlier.findIndex(isNeeded)) },
+  }
 }

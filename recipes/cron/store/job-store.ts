@@ -18,10 +18,10 @@ import { isSameRecord, jobCodec } from './codecs.js'
 import type { CronJob } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
 import { assertSameJob } from './job-names.js'
-import { createJobRecord } from './job-record.js'
+import { createJobRecord, EARLIER_MIN, trimSchedules } from './job-record.js'
 import { computeCountedUpToMs, hasOtherDelay } from './job-times.js'
 import type { CronKeys } from './keys.js'
-import { readGroup, readJob } from './read-group.js'
+import { readCounters, readGroup, readJob } from './read-group.js'
 import { retryUnknownOutcome } from './requests.js'
 import { listUpcomingTicks } from './ticks.js'
 import { compareFence, type JobPut, settlePut } from './unanswered-put.js'
@@ -89,9 +89,10 @@ export class JobStore {
         if (kv !== null && onlyNew) return { isWritten: false, revision: modRevision }
         // A program that puts a job with an abbreviation at every start must still start.
         if (job.timeZone !== stored?.value.timeZone) checkJobZone(job)
-        const record = createJobRecord(job, nowMs, stored)
-        const text = jobCodec.encode(record)
+        let record = createJobRecord(job, nowMs, stored)
         const isSame = stored !== undefined && isSameRecord(record, stored.value)
+        if (!isSame && record.times?.earlier?.[EARLIER_MIN])
+          record = trimSchedules(record, await readCounters(client, this.#keys, job.name, request))
         const keepsTime = record.runAtMs !== undefined && record.runAtMs === stored?.value.runAtMs
         const tick = keepsTime ? await this.#readSingleTick(job.name, request) : undefined
         if (keepsTime && tick?.modRevision !== modRevision) continue
@@ -106,7 +107,7 @@ export class JobStore {
         if (isSame && !isNew) return { isWritten: false, revision: modRevision, isDelayIgnored }
         unanswered = {
           key,
-          text: isNew ? jobCodec.encode(createJobRecord(job, nowMs)) : text,
+          text: jobCodec.encode(isNew ? createJobRecord(job, nowMs) : record),
           fence: this.#keys.fence,
           readRevision: read.revision,
         }

@@ -7,7 +7,7 @@
  * belongs to an earlier schedule.
  */
 
-import type { CronJob, JobRecord } from './job.js'
+import type { CronJob, EarlierSchedule, JobRecord } from './job.js'
 import type { LaneState } from './records.js'
 import type { StoredRecord } from './stored-record.js'
 import { createTicks } from './ticks.js'
@@ -98,6 +98,18 @@ export function isOlderThanSchedule(
   // another cluster.
   const { revision = job.modRevision } = times
   return revision <= job.modRevision && modRevision < revision
+}
+
+/** Lists the earlier schedules from the one under which a counter was written, oldest first. */
+export function listUnhandledSchedules(
+  job: StoredRecord<JobRecord>,
+  state: StoredRecord<unknown> | undefined,
+): readonly EarlierSchedule[] {
+  const earlier = job.value.times?.earlier ?? []
+  if (state === undefined) return earlier
+  if (!isOlderThanSchedule(state, job)) return []
+  const own = earlier.findLastIndex(({ revision }) => revision <= state.modRevision)
+  return earlier.slice(Math.max(0, own))
 }
 
 /** Returns the fields that determine a job's ticks as text, for comparison. */

@@ -209,7 +209,7 @@ export interface ScheduleChange {
   readonly isDelay?: true
   /** The value of `runInMs`. Not every stored record has it. */
   readonly delayMs?: number
-  /** The last few schedules before this one, oldest first. Their due ticks may be unhandled. */
+  /** The last four schedules before this one, and any with unhandled ticks, oldest first. */
   readonly earlier?: readonly EarlierSchedule[]
 }
 

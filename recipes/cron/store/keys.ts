@@ -8,6 +8,7 @@
  * | `fence` | empty; written to cancel puts of jobs and runs that are still on their way | never |
  * | `history/<job>/<run>` | result of a run | when it exceeds the limits on number and age |
  * | `history/<job>@dropped/<time>-<cause>` | ticks that did not run | with the runs after them |
+ * | `history/<job>@dropped/<time>-pause` | ticks of a pause (paused-ticks.ts) | with the runs after them |
  * | `history/<job>@dropped/requested` | empty; written by each repair, so that two cannot overlap | by `remove` |
  * | `history/<job>@dropped/standing/<kind>` | how the job stands (standing.ts) | by `remove`; a failure also by a success |
  * | `history/<job>@dropped/succeeded/<time>@<lane>` | mark of a repaired tick (repairs.ts) | when no row needs it |

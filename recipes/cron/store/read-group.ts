@@ -88,6 +88,17 @@ export async function readJob(
   return { job, index, revision }
 }
 
+/** Reads the counters of all lanes of a job. */
+export async function readCounters(
+  client: Keyspace,
+  keys: CronKeys,
+  name: string,
+  options: RequestOptions,
+) {
+  const { index } = await readRanges(client, keys, keys.statesOf(name), options)
+  return index.lanesOf(name).flatMap(({ state }) => state ?? [])
+}
+
 async function readRanges(
   client: Keyspace,
   keys: CronKeys,

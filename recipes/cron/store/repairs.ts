@@ -4,7 +4,7 @@
  * A repair is a backfill whose runs name what they repeat (rows.ts), so a row and its repairs share
  * their state. A time is taken while such a run is open, and repaired once one has succeeded. A success
  * stays in the history as long as a stored row, because runs are pruned in the order of their ends. The
- * rows of pauses and of the standing last longer, so a success also leaves a mark for them.
+ * rows of pauses and of the standing can last longer, so a success also leaves a mark for them.
  */
 
 import { type KeyValue, type Op, op, type Range } from '../../../client/index.js'

@@ -24,6 +24,7 @@ import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import { createOrphanRunRecord } from '../store/lost-runs.js'
+import { createPausedOps } from '../store/paused-ticks.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
 import { isRequested } from '../store/records.js'
 import { createMarkOps } from '../store/repairs.js'
@@ -147,11 +148,14 @@ function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string
       state.requestedMs ?? 0,
       isRequested(step.open!) ? step.open!.scheduledMs : 0,
     )
-  const kept = view.job.value.historyMax === 0 ? [] : series
+  const hasHistory = view.job.value.historyMax !== 0
   const missed = series.findLast(({ cause }) => cause === 'late')
   return [
     op.put(keys.state(view.id), JSON.stringify(state)),
-    ...kept.map((one) => op.put(keys.dropped(view.id, one), JSON.stringify(one))),
+    ...(hasHistory ? series : []).map((one) =>
+      op.put(keys.dropped(view.id, one), JSON.stringify(one)),
+    ),
+    ...(hasHistory ? createPausedOps(keys, view, state.lastMs) : []),
     ...(missed ? createStandingOps(keys, toMissed(view.id, missed)) : []),
   ]
 }

@@ -5,8 +5,9 @@
 
 import { type DroppedTicks, summarizeTicks } from '../store/dropped-ticks.js'
 import { type EarlierSchedule, isSingle } from '../store/job.js'
-import { isOlderThanSchedule } from '../store/job-times.js'
+import { listUnhandledSchedules } from '../store/job-times.js'
 import { listDroppingPeriods } from '../store/pause-record.js'
+import { listPausedTicks } from '../store/paused-ticks.js'
 import { createTicks, excludePeriods, hasTick, type Ticks } from '../store/ticks.js'
 import { checkMissedTicks } from './catch-up.js'
 import type { LaneView } from './step.js'
@@ -26,21 +27,18 @@ const COMPARISONS_MAX = 3_000
 /** Returns undefined if there are none. */
 export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks | undefined {
   const { job, state } = view
-  const earlier = job.value.times?.earlier
-  if (earlier === undefined || (state && !isOlderThanSchedule(state, job))) return undefined
-  // The step that wrote the counter has handled the schedules before its own.
-  const first = earlier.findLastIndex(({ revision }) => revision <= (state?.modRevision ?? -1))
+  const earlier = listUnhandledSchedules(job, state)
+  if (earlier.length === 0) return undefined
+  const schedules = earlier.map((one) => createTicks({ ...one, name: job.value.name }))
   const shared = new Set<number>()
   const skipped = earlier.flatMap((one, i) => {
     const isOwn = earlier.slice(i).every((later) => hasLane(later, view))
-    if (i < first || !isOwn || (state?.value.ticks ?? 0) >= one.runsMax!) return []
-    const isCounted = state !== undefined && (i === first || one.runAtMs === undefined)
+    if (!isOwn || (state?.value.ticks ?? 0) >= one.runsMax!) return []
+    const isCounted = state && (one.revision <= state.modRevision || one.runAtMs === undefined)
     const afterMs = Math.max(one.sinceMs, isCounted ? state.value.lastMs : 0)
     const beforeMs = Math.min(one.untilMs, wallMs) + 1
     const ticks = createDueTicks(view, one)
-    const between = earlier
-      .slice(i + 1)
-      .map((later) => createTicks({ ...later, name: job.value.name }))
+    const between = schedules.slice(i + 1)
     const both = (view.isAbandoned ? [] : listShared(ticks, job.ticks, afterMs, beforeMs)).filter(
       (ms) => between.every((later) => hasTick(later, ms)),
     )
@@ -48,7 +46,9 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
     for (const ms of both) if (ms <= job.value.sinceMs) shared.add(ms)
     return summarizeTicks(exclude(ticks, new Set(both)), afterMs, beforeMs, 'rescheduled') ?? []
   })
-  if (shared.size + skipped.length === 0) return undefined
+  // Any step stores the rows of pauses.
+  const paused = state || view.id.lane === '' ? listPausedTicks(view, job.value.sinceMs) : []
+  if (shared.size + skipped.length + paused.length === 0) return undefined
   return {
     ...catchUp(
       view,

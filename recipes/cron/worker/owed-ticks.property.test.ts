@@ -131,10 +131,8 @@ class Model {
     if (isTick(this.#times, ms) && !isDropped) this.#due.push(ms)
   }
 
-  /** Returns false during a pause. */
-  work(): boolean {
+  work(): void {
     if (!this.#isPaused) this.started.push(...this.#due.splice(0))
-    return !this.#isPaused
   }
 }
 
@@ -174,10 +172,7 @@ test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
         const [implementation, model] = [new Implementation(policy), new Model()]
         // Ticks are at whole seconds, so the changes fall between them.
         let atMs = BEGIN_MS + 5_500
-        let unhandledPuts = 0
         const put = (job: Omit<CronJob, 'name'>) => {
-          // A record keeps four earlier schedules.
-          if (++unhandledPuts > 4) return
           implementation.put(job, atMs)
           model.put(job, atMs)
         }
@@ -192,7 +187,7 @@ test.each<Partial<CronJob>>([{ catchUp: 'all' }, {}])(
           atMs += 1_000
           if (!hasNodes) continue
           implementation.work(atMs - 500)
-          if (model.work()) unhandledPuts = 0
+          model.work()
           expect(implementation.started).toEqual(model.started)
         }
       }),
