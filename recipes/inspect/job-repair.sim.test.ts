@@ -112,6 +112,18 @@ test('a rerun has the data of its trigger, and is refused if the history lacks t
   expect((await sim.failure(rerun(run))).code).toBe('failed-precondition')
 })
 
+test('the repair of a skipped trigger is refused, because its data is gone', async () => {
+  const a = await sim.startNode('a', { work: 1_000 })
+  const inspector = new Inspector(a.worker.client)
+  await sim.put(a, { name: 'work', overlap: 'skip' })
+  for (const data of [1, 2]) await sim.settle(a.cron.trigger('work', { data }))
+  await sim.run(2_000)
+  const row = (await sim.settle(inspector.runs('work'))).dropped[0]!
+  expect((await sim.failure(inspector.rerun('work', toRowId(row)))).message).toMatch(
+    /does not keep the data of a skipped trigger/,
+  )
+})
+
 test('the backfills of a job can be stopped without its other runs, and share a row', async () => {
   const a = await sim.startNode('a', { work: 1_000 })
   await sim.put(a, { name: 'work', schedule: '0 0 1 1 *' })

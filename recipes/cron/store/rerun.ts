@@ -110,7 +110,6 @@ async function readRepeats(
 /** Finds the times of a row in the job's schedule, or in an earlier one. */
 function listDroppedTicks({ value, ticks }: IndexedJob, row: DroppedRow): number[] {
   const { cause, fromMs, toMs, count } = row
-  // A skipped run that is no tick was a trigger, whose data is gone.
   if (count === 1 && cause !== 'overlap') return [fromMs]
   const earlier = (value.times?.earlier ?? []).map((one) =>
     createTicks({ ...one, name: value.name }),
@@ -122,8 +121,10 @@ function listDroppedTicks({ value, ticks }: IndexedJob, row: DroppedRow): number
     )
     if (found !== undefined && count <= BACKFILL_MAX) return found
   }
+  const hint =
+    cause === 'overlap' ? ' The history does not keep the data of a skipped trigger.' : ''
   throw new ConclaveError(
     'failed-precondition',
-    `The row is not a series of at most ${BACKFILL_MAX} ticks of the job's schedule. Use a backfill or a trigger instead.`,
+    `The row is not a series of at most ${BACKFILL_MAX} ticks of the job's schedule.${hint} Use a backfill or a trigger instead.`,
   )
 }
