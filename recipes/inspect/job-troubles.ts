@@ -52,7 +52,7 @@ function findStrandedRun(index: LiveIndex, name: string, nowMs: number): Trouble
     if (assignment.lanes.get(id.lane)?.length) continue
     for (const open of openRuns.values()) {
       const { run, dueMs, scheduledMs } = open.value
-      const isTaken = markers.has(run) || (isSharedLane(job, assignment, id.lane) && isOwed(open))
+      const isTaken = markers.has(run) || (isSharedLane(job, id.lane) && isOwed(open))
       if (!isTaken && nowMs > dueMs + STRANDED_MS_MIN && scheduledMs > (latest?.scheduledMs ?? 0))
         latest = { lane: id.lane, scheduledMs }
     }

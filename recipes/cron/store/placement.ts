@@ -11,7 +11,7 @@
  * | `all` | one per node | that node |
  *
  * With fewer than n nodes, the last lanes have none and get no ticks. Any node that can run the job
- * then finishes the runs that such a lane already has; see {@link isOwed}.
+ * then finishes the runs that such a lane, or a removed one, already has; see {@link isOwed}.
  *
  * The first node is responsible; the next one takes over if the first does not start a due run in
  * time. While nodes join or leave, two nodes may both consider themselves responsible. Only one of
@@ -101,9 +101,15 @@ function assignLanes({ nodes = DEFAULTS.nodes }: JobRecord, order: Workers): [st
   })
 }
 
-/** Whether the lane is one of those that any node of the job may take, now or later. */
-export function isSharedLane({ nodes }: JobRecord, { lanes }: Assignment, lane: string): boolean {
-  return nodes !== 'all' && lanes.has(lane)
+/** Whether any node of the job may take the lane, now or later. That includes a removed part. */
+export function isSharedLane(job: JobRecord, lane: string): boolean {
+  return [job, ...(job.times?.earlier ?? [])].some((one) => hasPart(one, lane))
+}
+
+/** Whether a lane is one of a fixed number of parts, and so belongs to no particular node. */
+export function hasPart({ nodes = 1 }: Pick<JobRecord, 'nodes'>, lane: string): boolean {
+  if (nodes === 1 || lane === '') return nodes === 1 && lane === ''
+  return nodes !== 'all' && Number(lane) < nodes
 }
 
 /** Returns the fields that a requested run needs for {@link isOwed}. */

@@ -8,6 +8,7 @@ import { type EarlierSchedule, isSingle } from '../store/job.js'
 import { listUnhandledSchedules } from '../store/job-times.js'
 import { listDroppingPeriods } from '../store/pause-record.js'
 import { listPausedTicks } from '../store/paused-ticks.js'
+import { hasPart } from '../store/placement.js'
 import { createTicks, excludePeriods, hasTick, type Ticks } from '../store/ticks.js'
 import { checkMissedTicks } from './catch-up.js'
 import type { LaneView } from './step.js'
@@ -27,27 +28,32 @@ const COMPARISONS_MAX = 3_000
 /** Returns undefined if there are none. */
 export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks | undefined {
   const { job, state } = view
+  const { lane } = view.id
   const earlier = listUnhandledSchedules(job, state)
   if (earlier.length === 0) return undefined
   const schedules = earlier.map((one) => createTicks({ ...one, name: job.value.name }))
   const shared = new Set<number>()
   const skipped = earlier.flatMap((one, i) => {
-    const isOwn = earlier.slice(i).every((later) => hasLane(later, view))
+    // An unused lane loses its counter, and then nothing shows which of its ticks have run.
+    const isOwn = state
+      ? hasPart(one, lane) || (one.nodes === 'all' && lane !== '')
+      : lane === '' && earlier.slice(i).every((later) => hasPart(later, lane))
     if (!isOwn || (state?.value.ticks ?? 0) >= one.runsMax!) return []
     const isCounted = state && (one.revision <= state.modRevision || one.runAtMs === undefined)
     const afterMs = Math.max(one.sinceMs, isCounted ? state.value.lastMs : 0)
     const beforeMs = Math.min(one.untilMs, wallMs) + 1
     const ticks = createDueTicks(view, one)
     const between = schedules.slice(i + 1)
-    const both = (view.isAbandoned ? [] : listShared(ticks, job.ticks, afterMs, beforeMs)).filter(
-      (ms) => between.every((later) => hasTick(later, ms)),
+    const hasNode = !view.isAbandoned || view.isShared
+    const both = (hasNode ? listShared(ticks, job.ticks, afterMs, beforeMs) : []).filter((ms) =>
+      between.every((later) => hasTick(later, ms)),
     )
     // A single time in the past is due under the current schedule itself.
     for (const ms of both) if (ms <= job.value.sinceMs) shared.add(ms)
     return summarizeTicks(exclude(ticks, new Set(both)), afterMs, beforeMs, 'rescheduled') ?? []
   })
   // Any step stores the rows of pauses.
-  const paused = state || view.id.lane === '' ? listPausedTicks(view, job.value.sinceMs) : []
+  const paused = state || lane === '' ? listPausedTicks(view, job.value.sinceMs) : []
   if (shared.size + skipped.length + paused.length === 0) return undefined
   return {
     ...catchUp(
@@ -57,12 +63,6 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
     ),
     skipped,
   }
-}
-
-/** An unused lane loses its counter, and then nothing shows which of its ticks have run. */
-function hasLane({ nodes = 1 }: EarlierSchedule, { id: { lane }, state }: LaneView): boolean {
-  if (nodes === 1 || lane === '') return nodes === 1 && lane === ''
-  return state !== undefined && (nodes === 'all' || Number(lane) < nodes)
 }
 
 function createDueTicks({ job, pauses }: LaneView, schedule: EarlierSchedule): Ticks {

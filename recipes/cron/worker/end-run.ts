@@ -128,7 +128,7 @@ export function willRunAgain({ index }: ClaimContext, run: Run): boolean | undef
   const isRepeated = run.isLost
     ? record !== undefined && isRepeatedAfterLoss(stored.value, open)
     : isRepeatedAfterClose(job)
-  const isTaken = isSharedLane(stored.value, index.placement.assign(stored.value), open.lane)
+  const isTaken = isSharedLane(stored.value, open.lane)
   return isRepeated && !isTaken ? undefined : isRepeated
 }
 

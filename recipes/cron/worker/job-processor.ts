@@ -173,15 +173,16 @@ export class JobProcessor {
     if (this.#runs.isEndingIn(id)) return FOREVER
     this.#runs.adopt(id, cycle.session)
     const workers = assignment.lanes.get(name) ?? []
-    // Any node that can run the job may look after a lane without nodes.
-    const order = workers.length > 0 ? workers : assignment.eligible
+    // Any node that can run the job may look after a lane without nodes, unless it has its name.
+    const isOwn = workers.length === 0 && assignment.eligible.includes(name)
+    const order = isOwn ? [name] : workers.length > 0 ? workers : assignment.eligible
     const rank = this.#role.isMember ? order.indexOf(node) : order.length
     if (rank < 0) {
       local.forgetLane(name)
       return FOREVER
     }
     const wantsFirstRun = name === '' && this.#options.declarations.wantsFirstRun(local.name)
-    const isShared = isSharedLane(job.value, assignment, name)
+    const isShared = isOwn || isSharedLane(job.value, name)
     const view = createLaneView(index, job, id, workers.length === 0, wantsFirstRun, isShared)
     const delayedMs = before?.delayed?.session === cycle.session ? before.delayed.wallMs : FOREVER
     const wallMs = Math.min(cycle.wallMs, delayedMs)

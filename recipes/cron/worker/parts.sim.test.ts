@@ -133,3 +133,37 @@ test("a part that had no node for days repeats no tick with catchUp: 'all'", asy
   const runs = sim.calls.map(({ lane, scheduledMs }) => `${lane} ${scheduledMs}`)
   expect(runs).toEqual([...new Set(runs)])
 })
+
+test.each([
+  [1, [2], ['']],
+  [1, [2, 3], ['']],
+  [2, [1], ['0', '1']],
+  [3, [2], ['0', '1', '2']],
+  [2, ['all'], ['0', '1']],
+] as const)(
+  'a due tick for %j nodes runs in its parts after changes to %j',
+  async (count, changes, parts) => {
+    const job = { name: 'work', schedule: '*/10 * * * * *', tags: { role: 'sync' } }
+    const findNode = await start(count, job)
+    await sim.run(15_000 - (sim.wallMs % 10_000))
+    for (const part of parts) await sim.settle(findNode(part).cron.close())
+    await sim.run(10_000)
+    const dueMs = sim.wallMs - (sim.wallMs % 10_000)
+    for (const nodes of changes) await sim.put(operator, { ...job, nodes })
+    for (const name of ['m0', 'm1']) await sim.startNode(name, { work: 0 }, { tags: job.tags })
+    await sim.run(4_000)
+    const calls = sim.calls.filter(({ scheduledMs }) => scheduledMs === dueMs)
+    expect(calls.map(({ lane }) => lane).sort()).toEqual(parts)
+  },
+)
+
+test('a tick for all nodes that waits for its jitter runs on each, after a change to one', async () => {
+  const job = { name: 'work', schedule: '* * * * *', jitterMs: 59_000, tags: { role: 'sync' } }
+  await start(2, { ...job, nodes: 'all' })
+  await sim.run(120_100 - (sim.wallMs % 60_000))
+  const before = sim.calls.length
+  await sim.put(operator, job)
+  await sim.run(4_000)
+  const calls = sim.calls.slice(before).map(({ lane, node }) => `${lane} on ${node}`)
+  expect(calls.sort()).toEqual(['n0 on n0', 'n1 on n1'])
+})
