@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import type { Page } from 'playwright-core'
 import { waitForAbort } from '../../recipes/core/retry/abort.js'
+import { toRowId } from '../../recipes/cron/store/rows.js'
 import { Cron, type RunRecord } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findRow, MARKUP } from '../support/dashboard/browser.js'
@@ -12,8 +13,11 @@ import { describeShop } from './use-shop.js'
 
 const HOUR_MS = 3_600_000
 
-describe.each(['conclave', 'etcd'])('on %s', (server) => {
-  describeShop('cron', { isEtcd: server === 'etcd', hasWorkers: false }, ({ shop, open }) => {
+describe.each([
+  ['three members', { members: 3 }],
+  ['etcd', { isEtcd: true }],
+])('on %s', (_, server) => {
+  describeShop('cron', { ...server, hasWorkers: false }, ({ shop, open }) => {
     const createCron = (group: string, node = 'node-1') => {
       const cron = new Cron(shop().client, group, { prefix: 'conclave/cron', node })
       cleanups.push(() => cron.close({ drainMs: 0 }))
@@ -197,7 +201,9 @@ describe.each(['conclave', 'etcd'])('on %s', (server) => {
       await findRow(page, 'Runs', '200 missed', 'repaired').waitFor()
       await waitFor('the pruning', async () => (await cron.history('send')).length < 20)
       const [row] = (await shop().inspector.runs('bills/send')).dropped
-      expect([row, ticks.length]).toMatchObject([{ isRepaired: true }, 200])
+      const { runs } = await shop().inspector.rerun('bills/send', toRowId(row!))
+      expect([row, runs, ticks.length]).toMatchObject([{ isRepaired: true }, 0, 200])
+      expect(new Set(ticks).size).toBe(200)
       await cron.remove('send')
     })
 

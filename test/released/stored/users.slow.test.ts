@@ -1,12 +1,16 @@
-/** The limits of users and the revoked keys of a release hold in this version, and after a rollback. */
+/** The roles and limits of users and the revoked keys of a release hold in this version, and after a rollback. */
 
 import { describe, expect, test } from '@jest/globals'
+import { waitForAbort } from '../../../recipes/core/retry/abort.js'
+import { toRowId } from '../../../recipes/cron/store/rows.js'
+import { Inspector, type RunContext } from '../../../recipes/index.js'
 import { cleanups } from '../../support/cleanups.js'
 import { connectPatiently } from '../../support/client/patient.js'
 import { sampleCases } from '../../support/depth.js'
+import { waitFor } from '../../support/processes/process-cluster.js'
 import { isServed } from '../../support/tools/is-served.js'
 import { FolderCluster } from '../folder-cluster.js'
-import { describeReleased } from '../released-build.js'
+import { describeReleased, LAST_RELEASE } from '../released-build.js'
 import { listBothWays, runConclave, type Version } from '../versions.js'
 
 /** Repeats a call until it is refused for a limit, and returns the number of successes. */
@@ -23,6 +27,36 @@ async function countUntilRefused(call: (i: number) => Promise<unknown>): Promise
 }
 
 describeReleased('a secured cluster', () => {
+  test('lets a service change, repair and cancel its jobs with the role of the last release', async () => {
+    const cluster = await FolderCluster.start(LAST_RELEASE)
+    await cluster.run(LAST_RELEASE, 'credentials', 'orders')
+    await cluster.restart('today')
+    const app = await cluster.startService('today')
+    const inspector = new Inspector(app.client)
+    const readRows = async () => (await inspector.runs('orders/bills,7')).dropped
+    const ticks: number[] = []
+    const work = ({ data, scheduledMs, signal }: RunContext) =>
+      data ? waitForAbort(signal) : ticks.push(scheduledMs)
+    const job = ['bills', 7]
+    const cron = await app.schedule(job, '@manually', work)
+    await cron.pause({ job })
+    await app.reschedule(job, '@every 50ms', work)
+    await waitFor('a paused tick', async () => (await readRows()).length > 0)
+    await app.reschedule(job, '@manually', work, { historyMax: 1 })
+    const row = (await readRows())[0]!
+    const rerun = async () => (await inspector.rerun('orders/bills,7', toRowId(row))).runs
+    expect(await rerun()).toBe(row.count)
+    await waitFor('the repair', async () => (await readRows())[0]!.isRepaired === true)
+    expect([await rerun(), ticks.length]).toEqual([0, row.count])
+
+    for (const data of [1, 2, 3]) await cron.trigger(job, { data })
+    expect(await cron.cancel(job)).toBe(3)
+    expect(await readRows()).toContainEqual(expect.objectContaining({ cause: 'cancelled' }))
+    await cron.resume({ job })
+    await app.unschedule(job)
+    expect(await cron.jobs()).toEqual([])
+  })
+
   describe.each(sampleCases(listBothWays('0.4'), 1))('passes from %s to %s', (from, to) => {
     test("with a user's limits, what it has used, and the owners of leases", async () => {
       const cluster = await FolderCluster.start(from)
