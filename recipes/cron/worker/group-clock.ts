@@ -226,7 +226,9 @@ export class GroupClock {
         continue
       }
       const before = this.#readings.get(name)?.reading
-      if (before?.atMs === reading.atMs && before.seen === reading.seen) continue
+      const isSame = before?.atMs === reading.atMs && before.seen === reading.seen
+      // A request can follow a response within the same millisecond.
+      if (isSame && before.asks === reading.asks) continue
       hasOtherNodes ||= before === undefined
       this.#seenRevision = Math.max(this.#seenRevision, modRevision)
       this.#readings.set(name, { reading, atMs: this.#clock.now() })
