@@ -104,10 +104,13 @@ export class Declarations {
     return this.#declarations.get(name)?.digest
   }
 
-  /** Undefined if there are no declarations. */
+  /**
+   * Undefined if there are no declarations. Those that `reschedule` leaves count until it has settled,
+   * or another node would put its own in between.
+   */
   get digests(): string[] | undefined {
     if (this.#declarations.size === 0) return undefined
-    return [...this.#declarations.values()].map(({ digest }) => digest)
+    return [...this.#declarations.values()].flatMap(listChain).map(({ digest }) => digest)
   }
 
   /**
@@ -168,24 +171,21 @@ export class Declarations {
     return own !== undefined && !own.isRefused && mayReplace(index, own, stored, wallMs)
   }
 
-  /** Replaces or removes the stored job if necessary. */
-  check(context: ClaimContext, name: string, wallMs: number, touch: Touch): void {
+  /** Replaces or removes the stored job if necessary. Returns whether {@link digests} has changed. */
+  check(context: ClaimContext, name: string, wallMs: number, touch: Touch): boolean {
     const withdrawal = this.#withdrawals.get(name)
     if (withdrawal !== undefined) void this.#remove(context, withdrawal, touch)
     const own = this.#declarations.get(name)
-    if (own === undefined) return
+    if (own === undefined) return false
     const { index } = context
     const stored = index.jobs.get(name)
     if (stored && own.settledRevision! > stored.modRevision)
       own.settledRevision = stored.modRevision
-    if (!mayReplace(index, own, stored, wallMs)) {
-      this.#accept(own, stored!)
-      return
-    }
-    if (own.isWriting) return
-    // The others would take the job for one that no node declares, and replace it again.
-    if (!isDeclared(index, own.digest)) return
-    void this.#replace(context, own, stored, wallMs).then((ms) => touch(name, ms))
+    if (!mayReplace(index, own, stored, wallMs)) return this.#accept(own, stored!)
+    // Before it is registered, the others would take the job for one that no node declares.
+    if (!own.isWriting && isDeclared(index, own.digest))
+      void this.#replace(context, own, stored, wallMs).then((ms) => touch(name, ms))
+    return false
   }
 
   /** Of several nodes that withdraw a job together, the last to register sees no other handler. */
@@ -216,13 +216,15 @@ export class Declarations {
     if (this.#withdrawals.get(name) === withdrawal) this.#withdrawals.delete(name)
   }
 
-  /** Settles the call, after the earlier ones that it has overtaken. */
-  #accept(own: Declaration, stored: IndexedJob): void {
-    const { name } = own.job
+  /** Settles the call, after the earlier ones that it has overtaken. Returns whether there are any. */
+  #accept(own: Declaration, stored: IndexedJob): boolean {
+    const { job, previous } = own
+    const { name } = job
     if (!this.#ownJobs.has(name)) this.#ownJobs.add(name, stored.modRevision)
     own.settledRevision ??= stored.modRevision
     for (const one of listChain(own)) one.stored.resolve()
     own.previous = undefined
+    return previous !== undefined
   }
 
   /** @returns the delay before the next check, in milliseconds. */
