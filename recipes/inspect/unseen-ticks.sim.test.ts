@@ -96,6 +96,15 @@ function toText(_: string, value: { type?: string; data?: number[] } | bigint): 
   return value?.type === 'Buffer' ? Buffer.from(value.data!).toString() : value
 }
 
+test('late ticks that wait for a run are a finding only once that run hangs', async () => {
+  await stayDown({ catchUp: 'all' })
+  await start('new', HALF_MINUTE, { catchUp: 'all' }, 3_600_000)
+  await sim.run(30_000)
+  expect(await doctor()).toEqual([])
+  await sim.run(35_000)
+  expect(await doctor()).toEqual([expect.stringMatching(/running for 1m.*late ticks.*cron cancel/)])
+})
+
 test('a run that hangs has one entry for all ticks that it skips, and can be cancelled', async () => {
   const { cron, ticks } = await start('a', '*/10 * * * * *', { attemptsMax: 5 }, 3_600_000)
   await sim.run(200_000)

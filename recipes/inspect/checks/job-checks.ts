@@ -8,7 +8,7 @@ import type { JobSummary } from '../summaries.js'
 import { countOf, describeDropped, formatSpan } from '../wording.js'
 import type { Verdict } from './report.js'
 
-/** A run that makes ticks be skipped seems to hang after ten times the last one's duration, and this. */
+/** A run that holds up ticks seems to hang after ten times the last one's duration, and this. */
 const HUNG_MS = { min: 60_000, withoutSuccess: 300_000 }
 const RETRYING_FAILURES_MIN = 2
 const TRIGGER = "Run it now with 'conclave cron trigger <job>'."
@@ -39,12 +39,15 @@ export function findJobProblems(job: JobSummary, nowMs: number): (Verdict | fals
   ].map((check) => check(job, nowMs))
 }
 
-function checkDue(
-  { overdueMs, nodes, nextMs, waiting }: JobSummary,
-  nowMs: number,
-): Verdict | false {
+/** Whether a late tick waits for a run, as when a job catches up with one tick at a time. */
+function isBehindRun({ overdueMs, running }: JobSummary): boolean {
+  return running.some(({ startedMs }) => startedMs >= overdueMs!)
+}
+
+function checkDue(job: JobSummary, nowMs: number): Verdict | false {
+  const { overdueMs, nodes, nextMs, waiting } = job
   const isOrphan = nodes.length === 0
-  if (overdueMs !== undefined)
+  if (overdueMs !== undefined && !isBehindRun(job))
     return {
       severity: 'error',
       problem: `late by ${formatSpan(nowMs - overdueMs)}`,
@@ -105,20 +108,24 @@ function checkPause({ isPausedByFailure, paused }: JobSummary): Verdict | false 
   )
 }
 
-function checkHanging(
-  { dropped, running: [run], last }: JobSummary,
-  nowMs: number,
-): Verdict | false {
+function checkHanging(job: JobSummary, nowMs: number): Verdict | false {
+  const {
+    dropped,
+    running: [run],
+    last,
+  } = job
   const usualMs = last?.outcome === 'success' ? last.endedMs - last.startedMs : undefined
   const expectedMs = usualMs === undefined ? HUNG_MS.withoutSuccess : 10 * usualMs
   const limitMs = Math.max(HUNG_MS.min, run?.isCancelled ? 0 : expectedMs)
-  if (dropped?.cause !== 'overlap' || run === undefined || nowMs - run.startedMs <= limitMs)
-    return false
+  const effect = isBehindRun(job)
+    ? 'keeps late ticks waiting'
+    : dropped?.cause === 'overlap' && `has made it skip ${countOf(dropped.count, 'tick')}`
+  if (!effect || run === undefined || nowMs - run.startedMs <= limitMs) return false
   const usual = usualMs === undefined ? '' : ` The run before it took ${formatSpan(usualMs)}.`
   return {
     severity: 'warning',
     problem: `running for ${formatSpan(nowMs - run.startedMs)}`,
-    detail: `Its run on ${run.node} has made it skip ${countOf(dropped.count, 'tick')}.${usual}`,
+    detail: `Its run on ${run.node} ${effect}.${usual}`,
     remedy: run.isCancelled
       ? 'It has been cancelled, and has not stopped. Restart that instance, and make the handler return when its signal aborts.'
       : "If it hangs, stop all its runs with 'conclave cron cancel <job>', or restart that instance. Give the job a handlerTimeoutMs.",
