@@ -42,6 +42,17 @@ test('a new version takes effect at once, an old one that restarts does not, a r
   expect(await readJob()).toEqual([OLD, 3])
 })
 
+test('a tick that is due when the schedule changes still runs, once', async () => {
+  const old = await start(OLD)
+  await sim.run(2_100)
+  await sim.settle(old.app.close())
+  await sim.run(4_000)
+  await start(NEW)
+  await sim.run(3_000)
+  const gaps = ticks.slice(1).map((tick, i) => tick - ticks[i]!)
+  expect(gaps.join('')).toMatch(/^2{2,}1+$/)
+})
+
 test('a rolling deploy with a kill doubles and loses no tick', async () => {
   const fleet = [await start(OLD), await start(OLD), await start(OLD)]
   for (const [i, { app, worker }] of fleet.entries()) {
