@@ -67,6 +67,8 @@ export interface DroppedRow extends DroppedTicks {
 export interface DroppedSeries extends DroppedTicks {
   /** The scheduled time after which its key is named. */
   readonly keyMs: number
+  /** If that time is older than the job's schedule, when the schedule was set. It is in the key too. */
+  readonly setMs?: number
   /** `ticks` of the counter. If a stored counter has another value, a run has followed the series. */
   readonly ticks: number
 }
@@ -98,16 +100,19 @@ export function findOpenSeries(
  * Returns the series to write, oldest first.
  *
  * @param ticks of the counter after the step.
+ * @param setMs when the schedule was set. An older time may already have a series with the same cause.
  */
 export function extendSeries(
   open: DroppedSeries | undefined,
   drops: readonly DroppedTicks[],
   ticks: number,
+  setMs = 0,
 ): DroppedSeries[] {
   const all: DroppedSeries[] = []
   for (const drop of drops) {
     const last = all.at(-1) ?? open
-    if (last?.cause !== drop.cause) all.push({ ...drop, keyMs: drop.fromMs, ticks })
+    if (last?.cause !== drop.cause)
+      all.push({ ...drop, keyMs: drop.fromMs, ticks, ...(drop.fromMs < setMs && { setMs }) })
     else {
       const [fromMs, toMs] = [Math.min(last.fromMs, drop.fromMs), Math.max(last.toMs, drop.toMs)]
       all.splice(-1, 1, { ...last, fromMs, toMs, count: last.count + drop.count, ticks })

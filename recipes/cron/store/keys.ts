@@ -157,8 +157,9 @@ export class CronKeys {
     return this.historyPrefix(`${job}@dropped`)
   }
 
-  dropped({ job, lane }: LaneId, { keyMs, cause }: DroppedSeries): string {
-    return this.history({ job: `${job}@dropped`, lane }, `${runName(keyMs)}-${cause}`)
+  dropped({ job, lane }: LaneId, { keyMs, cause, setMs }: DroppedSeries): string {
+    const name = `${runName(keyMs)}-${cause}${setMs ? `-${runName(setMs)}` : ''}`
+    return this.history({ job: `${job}@dropped`, lane }, name)
   }
 
   /** The keys that say how a job stands. They follow its dropped ticks. */

@@ -139,7 +139,7 @@ function createStepOps(
 function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string): Op[] {
   const { ticks } = step.state
   const open = findOpenSeries(view.state?.value)
-  const series = extendSeries(open, step.drops, ticks)
+  const series = extendSeries(open, step.drops, ticks, view.job.value.times?.atMs)
   const isStart = step.kind === 'start'
   const dropped = isStart ? undefined : (series.at(-1) ?? open)
   const state = { by, ...step.state, dropped, ...(isStart && ticks === 0 && { hasStarted: true }) }
