@@ -22,6 +22,7 @@ import type { RunRecord } from '../cron/store/records.js'
 import type { StoredRow } from '../cron/store/repairs.js'
 import { FAILURES, isRepairable, toRowId } from '../cron/store/rows.js'
 import { findStanding, listStandingReads, type Standing } from '../cron/store/standing.js'
+import { excludePeriods } from '../cron/store/ticks.js'
 import {
   Catalog,
   countRowsToRead,
@@ -195,6 +196,8 @@ export class JobReader {
       this.#readDropped(found),
       this.get(name),
     ])
+    // Of two series with one id, the longer one includes the other.
+    dropped.sort((a, b) => b.row.count - a.row.count)
     // A failure that is not in the history stands now, so nothing has repaired it yet.
     const runs = run ? [{ row: run, revision: kvs[0]?.modRevision ?? this.#reader.revision }] : []
     const rows = [...runs, ...dropped, ...(missed ? [{ row: missed, revision: 0 }] : [])]
@@ -393,12 +396,12 @@ function findOverdueTick(index: LiveIndex, name: string, info: JobInfo, nowMs: n
   if (info.paused || Object.values(info.counters).some(({ ticks }) => ticks >= runsMax))
     return undefined
   const pauses = index.pausesFor(name)
-  const floorMs = Math.max(sinceMs, ...listDroppingPeriods(job.value, pauses).map(([, ms]) => ms))
+  const ticks = excludePeriods(job.ticks, listDroppingPeriods(job.value, pauses))
   const resumedMs = Math.max(...pauses.map((one) => one?.value.atMs ?? 0))
   const handled = index
     .lanesOf(name)
-    .flatMap(({ state }) => (state ? [computeCountedUpToMs({ job, state, floorMs })] : []))
-  const tickMs = job.ticks.next(Math.max(floorMs, ...handled))
+    .flatMap(({ state }) => (state ? [computeCountedUpToMs({ job, state, floorMs: sinceMs })] : []))
+  const tickMs = ticks.next(Math.max(sinceMs, ...handled))
   return tickMs !== undefined && Math.max(tickMs + jitterMs, resumedMs) + OVERDUE_MS < nowMs
     ? tickMs
     : undefined
