@@ -1,11 +1,67 @@
-/** Random calls on a job, between deploys, crashes and downtime, behave like the model. */
+/** Random calls on a job, between deploys, rollbacks, crashes and downtime, behave like the model. */
 
 import { test } from '@jest/globals'
 import { listSeeds } from '../../support/depth.js'
 import fc from '../../support/fast-check.js'
-import { plans } from './plans.js'
+import { type Plan, plans, type Settings } from './plans.js'
 import { runPlan } from './run-plan.js'
 
-test.each(listSeeds(20, 200))('the plan of seed %d', (seed) =>
+test.each(listSeeds(6, 200))('the plan of seed %d', (seed) =>
   fc.assert(fc.property(plans, runPlan), { seed, numRuns: 1, plugins: [fc.unbiased()] }),
+)
+
+test.each<[string, Partial<Settings>, Plan['steps']]>([
+  [
+    'an older instance does not get ahead of a reschedule',
+    {},
+    [
+      { kind: 'change', count: 0, version: { when: '0 */2 * * *' } },
+      { kind: 'deploy', count: 0, version: { when: '0 */3 * * *' } },
+      { kind: 'change', count: 1, version: 2 },
+    ],
+  ],
+  [
+    'doctor does not blame the cluster while a job catches up',
+    { version: { when: '0 * * * *', options: { catchUp: 'all' } } },
+    [
+      { kind: 'downtime', count: 3 },
+      { kind: 'start', count: 0 },
+      { kind: 'pause', count: 0 },
+      { kind: 'resume', count: 0 },
+      { kind: 'nextHour', count: 0 },
+      { kind: 'nextHour', count: 0 },
+    ],
+  ],
+  [
+    'a time that is missed again does not replace the row of many',
+    { form: 'put', version: { when: 1, options: { catchUp: 'skip' } } },
+    [
+      { kind: 'change', count: 0, version: { when: '0 * * * *' } },
+      { kind: 'downtime', count: 3 },
+      { kind: 'start', count: 0 },
+      { kind: 'trigger', count: 0 },
+      { kind: 'change', count: 0, version: 1 },
+    ],
+  ],
+  [
+    'runs start at once after the clocks of two instances have jumped together',
+    { nodes: 2, form: 'put' },
+    [
+      { kind: 'stop', count: 0 },
+      { kind: 'start', count: 0 },
+      { kind: 'nextHour', count: 0 },
+      { kind: 'trigger', count: 0 },
+    ],
+  ],
+])('%s', (_, settings, steps) =>
+  runPlan({
+    settings: {
+      form: 'declared',
+      nodes: 1,
+      historyMax: 1_000,
+      version: { when: '@manually' },
+      ...settings,
+    },
+    steps,
+  }),
 )

@@ -1,259 +1,313 @@
-/** What the manual promises about one job with one instance. Shares only the parser with the product. */
+/** What the manual promises about one job. Shares only the parser with the product. */
 
 import { parseSchedule } from '../../../recipes/index.js'
-import { HOUR_MS, type Settings } from './plans.js'
+import { type Declaration, HOUR_MS, type Options, toText } from './plans.js'
 
-export interface Run {
+interface Run {
   readonly cause: 'tick' | 'trigger' | 'backfill' | 'chain'
   readonly scheduledMs: number
+  readonly overlap: Options['overlap']
+  /** Whether it starts even if its part has no node. */
+  readonly isOwed: boolean
   attempt: number
   losses: number
   /** Waiting runs start in this order. */
   dueMs: number
-  startedMs?: number
+  /** The latest attempt: its options, and its position in `calls`. */
+  started?: { readonly job: Declaration; readonly atMs: number; readonly call: number }
+  /** The number of calls when it began to wait. */
+  afterCalls: number
   isCancelled?: boolean
-  /** Set if a pause has begun since the request. */
+  /** Set if a pause has begun, or the schedule has changed, since the request. */
   isHeld?: boolean
+  isOutdated?: boolean
 }
 
-const FAILURES = ['failure', 'aborted', 'lost']
+const FOREVER = Number.POSITIVE_INFINITY
 
-/** The state of the job. Call {@link settle} after each change. */
-export class Model {
-  nowMs: number
-  isUp = false
-  isPaused = false
+/** An instance that is registered or cut off. */
+export interface InstanceModel {
+  isUp: boolean
+  declared?: Declaration
+  byReschedule?: boolean
+  /** Set if another instance has rescheduled the job since this one's last call. */
+  lags?: boolean
+}
+
+/** The declaration in effect, and the pause. Call {@link settle} after each change. */
+export class JobModel {
+  readonly parts: PartModel[]
+  pause: 'call' | 'failure' | undefined
+  stored: Declaration = { when: '@manually', data: -1 }
+  changes = 0
+  /** The single times that were stored after they had passed, and so came due again. */
+  readonly revived = new Set<number>()
+  readonly #seen = new Set<Declaration>()
+
+  constructor(
+    public nowMs: number,
+    nodes: number,
+    readonly instances: readonly InstanceModel[],
+    /** Returns the jitter of a tick, which the rules leave open. */
+    readonly delayMs: (job: Declaration, tickMs: number) => number,
+  ) {
+    this.parts = Array.from({ length: nodes }, () => new PartModel(this))
+  }
+
+  advance(nowMs: number): void {
+    for (const part of this.parts) part.advance(nowMs)
+    this.nowMs = nowMs
+  }
+
+  /** A new declaration takes effect at once, and an earlier one only if the caller leaves the stored. */
+  declare(instance: InstanceModel, declared: Declaration, byReschedule: boolean): void {
+    const before = instance.declared
+    Object.assign(instance, { declared, byReschedule, lags: false })
+    if (declared === before) return
+    if (!this.#seen.has(declared) || before === this.stored || !this.#isDeclared)
+      this.store(declared, instance)
+  }
+
+  /** Lists the instances of which one must store its declaration now. */
+  listRestorers(): InstanceModel[] {
+    return this.instances.filter(({ isUp, declared, lags }) => {
+      const hasPassed = typeof declared?.when === 'number' && declared.when <= this.nowMs
+      return isUp && declared && !lags && !hasPassed && !this.#isDeclared
+    })
+  }
+
+  store(next: Declaration, by?: InstanceModel): void {
+    const before = this.stored
+    if (next === before) return
+    this.#seen.add(next)
+    this.stored = next
+    this.changes++
+    if (typeof next.when === 'number' && next.when <= this.nowMs) this.revived.add(next.when)
+    for (const one of this.instances) one.lags = by?.byReschedule === true && one !== by
+    for (const part of this.parts) part.change(before)
+  }
+
+  setPause(cause: 'call' | 'failure'): void {
+    if (cause === 'failure' && this.pause) return
+    this.pause ??= cause
+    for (const run of this.parts.flatMap((part) => part.open)) run.isHeld = true
+  }
+
+  settle(): void {
+    const count = this.instances.filter(({ isUp }) => isUp).length
+    for (const [i, part] of this.parts.entries()) {
+      part.hasNode = i < count
+      if (count > 0) part.settle()
+    }
+  }
+
+  get #isDeclared(): boolean {
+    return this.instances.some(({ isUp, declared }) => isUp && declared === this.stored)
+  }
+}
+
+/** The ticks and runs of one of the job's `nodes`. Times of 0 stand for none. */
+class PartModel {
+  hasNode = false
   /** Each call of the handler. */
   readonly calls: string[] = []
   active: Run[] = []
-  waiting: Run[] = []
-  /** The finished runs, and the number of ticks that were dropped for each cause. */
-  rows: string[] = []
-  dropped: Record<string, number> = {}
-  /** The scheduled times of the failure and of the missed tick that stand. */
-  failureMs: number | undefined
-  missedMs: number | undefined
-  readonly #options: Settings['options']
-  readonly #endMs: number
-  /** A schedule, or a single time. */
-  #when: string | number = '@manually'
+  /** The finished runs, and the cause of each tick that was dropped. */
+  readonly #rows: string[] = []
+  readonly dropped: string[] = []
+  /** The scheduled times of the failure and the missed tick that stand, and of the latest success. */
+  successMs = 0
+  #failureMs = 0
+  missedMs = 0
+  #waiting: Run[] = []
+  /** The runs whose instance was killed. */
+  #orphans: Run[] = []
   /** The ticks that no instance has handled, and those of them that an earlier schedule has made due. */
   #due: number[] = []
   #earlier: number[] = []
   #skipped = 0
-  /** The runs whose instance was killed. */
-  #orphans: Run[] = []
   #ticksRun = 0
-  #isDueInPause = false
-  #isTriggered = false
-  /** The times that have succeeded since they last failed or were dropped. */
+  /** When a single time came due, if that was in a pause, and the latest trigger that has started. */
+  #dueInPauseMs = FOREVER
+  #triggerMs = 0
+  /** The times that a backfill or repair has made up for. */
   readonly #succeeded = new Set<number>()
 
-  constructor({ options }: Settings, nowMs: number, endMs = Number.POSITIVE_INFINITY) {
-    this.#options = options
-    this.#endMs = endMs
-    this.nowMs = nowMs
-  }
+  constructor(readonly job: JobModel) {}
 
-  /** Lists the ticks after `fromMs` and up to `toMs`. */
-  listTicks(fromMs: number, toMs: number): number[] {
-    const when = this.#when
-    const schedule = typeof when === 'string' ? parseSchedule(when) : undefined
-    const ticks = []
-    for (let ms = fromMs - (fromMs % HOUR_MS) + HOUR_MS; ms <= toMs; ms += HOUR_MS)
-      if (ms < this.#endMs && (schedule ? schedule.next(ms - 1) : when) === ms) ticks.push(ms)
-    return ticks
+  get open(): Run[] {
+    return [...this.active, ...this.#waiting, ...this.#orphans]
   }
 
   advance(nowMs: number): void {
-    const ticks = this.listTicks(this.nowMs, nowMs)
-    const isSingle = typeof this.#when === 'number'
-    if (!this.isPaused || isSingle) this.#due.push(...ticks)
+    const { stored, pause } = this.job
+    const ticks = listTicks(stored, this.job.nowMs, nowMs)
+    if (!pause || isSingle(stored)) this.#due.push(...ticks)
     else this.#drop('paused', ticks.length)
-    if (ticks.length > 0)
-      [this.#isDueInPause, this.#isTriggered] = [isSingle && this.isPaused, false]
-    this.nowMs = nowMs
+    if (pause && isSingle(stored)) this.#dueInPauseMs = ticks[0] ?? this.#dueInPauseMs
   }
 
-  change(when: string | number): void {
-    if (when === this.#when) return
-    this.#when = when
-    if (!this.#isOver) this.#earlier.push(...this.#due)
+  change(before: Declaration): void {
+    const { stored, nowMs, pause } = this.job
+    const { when } = stored
+    if (when === before.when) return
+    for (const run of this.#waiting) run.isOutdated = true
+    if (!this.#isOver(before)) this.#earlier.push(...this.#due)
     this.#skipped += this.#earlier.filter((ms) => !this.#isTick(ms)).length
     this.#earlier = this.#earlier.filter((ms) => this.#isTick(ms) && ms !== when)
-    this.#due = typeof when === 'number' && when <= this.nowMs && this.#isTick(when) ? [when] : []
-    this.#isDueInPause = this.isPaused
-    this.#isTriggered = false
+    this.#due = typeof when === 'number' && when <= nowMs && this.#isTick(when) ? [when] : []
+    this.#dueInPauseMs = pause && this.#due.length > 0 ? nowMs : FOREVER
   }
 
   request(cause: Run['cause'], times: readonly number[]): void {
-    for (const ms of times) this.waiting.push(this.#createRun(cause, ms))
-    const isOfSingle = (ms: number) => ms >= (this.#due[0] ?? Number.POSITIVE_INFINITY)
-    if (cause !== 'chain' && times.some(isOfSingle)) this.#isTriggered = true
+    for (const ms of times) this.#add(cause, ms)
   }
 
-  /** Repairs the times of a row, and returns how many of them run. */
-  rerun(times: readonly number[]): number {
-    const open = [...this.active, ...this.waiting, ...this.#orphans.filter(this.#isRepeated)]
-    const isOpen = (ms: number) =>
-      open.some((run) => run.scheduledMs === ms && run.cause === 'backfill')
-    const left = times.filter((ms) => !this.#succeeded.has(ms) && !isOpen(ms))
+  /** Repairs the times of a row, and returns those that run. */
+  rerun(times: readonly number[]): number[] {
+    const lost = this.#listLost()
+    const open = this.open.filter((run) => run.cause === 'backfill' && !lost.includes(run))
+    const left = times.filter(
+      (ms) => !this.#succeeded.has(ms) && !open.some((run) => run.scheduledMs === ms),
+    )
     this.request('backfill', left)
-    return left.length
-  }
-
-  pause(): void {
-    this.isPaused = true
-    for (const run of [...this.active, ...this.waiting, ...this.#orphans]) run.isHeld = true
+    return left
   }
 
   /** Returns the number of cancelled runs. */
   cancel(): number {
-    const all = [...this.active, ...this.waiting, ...this.#orphans]
-    const unstarted = this.waiting.filter(({ attempt }) => attempt === 1)
-    this.#drop('cancelled', unstarted.length)
-    this.waiting = this.waiting.filter((run) => !unstarted.includes(run))
+    const all = this.open
+    for (const run of this.#waiting) if (run.attempt === 1) this.#dropRun(run, 'cancelled')
     for (const run of all) run.isCancelled = true
     return all.length
   }
 
-  /** Ends the oldest active run. @param retryAtMs when its next attempt is due, if it has one. */
-  finish(outcome: 'success' | 'failure', retryAtMs: number): void {
-    const run = this.active.shift()!
-    if (outcome === 'success' || run.attempt - run.losses >= (this.#options.attemptsMax ?? 1))
+  /** Ends a call of the handler. @param retryAtMs when its next attempt is due, if it has one. */
+  end(call: number, outcome: 'success' | 'failure' | 'aborted' | 'lost', retryAtMs: number): void {
+    const run = this.#take(this.active.find(({ started }) => started!.call === call)!)
+    const { attemptsMax = 1, recover, pauseOnFailure } = run.started!.job
+    if (outcome === 'lost') this.#orphans.push(run)
+    else if (outcome === 'aborted' && (recover === 'rerun' || attemptsMax > 1)) this.#wait(run)
+    else if (outcome === 'failure' && run.attempt - run.losses < attemptsMax)
+      this.#wait({ ...run, attempt: run.attempt + 1 }, retryAtMs)
+    else {
       this.#record(run, outcome)
-    else this.waiting.push({ ...run, attempt: run.attempt + 1, dueMs: retryAtMs })
-  }
-
-  stop(): void {
-    this.isUp = false
-    const { recover, attemptsMax = 1 } = this.#options
-    for (const run of this.active.splice(0))
-      if (recover === 'rerun' || attemptsMax > 1) this.waiting.push({ ...run, dueMs: this.nowMs })
-      else this.#record(run, 'aborted')
-  }
-
-  crash(): void {
-    this.isUp = false
-    this.#orphans.push(...this.active.splice(0))
+      if (outcome === 'failure' && pauseOnFailure) this.job.setPause('failure')
+    }
   }
 
   /** Returns what a user sees, which includes the runs of a killed instance. */
   describe() {
-    const lost = this.#orphans.filter((run) => !this.#isRepeated(run))
-    const times = [
-      this.failureMs ?? [],
-      ...lost.map((run) => (run.isCancelled ? [] : run.scheduledMs)),
-    ].flat()
+    const lost = this.#listLost()
+    const times = lost.map((run) => (run.isCancelled ? 0 : run.scheduledMs))
+    const rows = lost.map((run) => toText(run, run.isCancelled ? 'cancelled' : 'lost'))
+    const waiting = this.open.length - this.active.length - lost.length
     return {
-      rows: [
-        ...this.rows,
-        ...lost.map((run) => `${toText(run)} ${run.isCancelled ? 'cancelled' : 'lost'}`),
-      ],
-      waiting: this.waiting.length + this.#orphans.filter(this.#isRepeated).length,
-      failureMs: times.length > 0 ? Math.max(...times) : undefined,
+      rows: [...this.#rows, ...rows],
+      waiting,
+      failureMs: Math.max(this.#failureMs, ...times),
     }
   }
 
-  /** Does all that the instance can do now. */
+  /** Does all that the instances can do now. */
   settle(): void {
-    if (!this.isUp) return
-    this.#settleEarlierTicks()
+    this.#drop('rescheduled', this.#skipped)
+    this.#skipped = 0
+    for (const ms of this.#catchUp(this.#earlier.splice(0)))
+      if (!this.#isOver()) this.#add('tick', ms, true)
+    for (const run of this.#listLost())
+      this.#record(this.#take(run), run.isCancelled ? 'cancelled' : 'lost')
     for (const run of this.#orphans.splice(0))
-      if (run.isCancelled) this.#record(run, 'cancelled')
-      else if (!this.#isRepeated(run)) this.#record(run, 'lost')
-      else {
-        const again = { attempt: run.attempt + 1, losses: run.losses + 1, dueMs: this.nowMs }
-        this.waiting.push({ ...run, ...again })
-      }
-    for (const run of [...this.active, ...this.waiting])
-      if (run.isCancelled) this.#record(this.#take(run), 'cancelled')
-    while (this.#startWaitingRun() || this.#handleTick());
+      this.#wait({ ...run, attempt: run.attempt + 1, losses: run.losses + 1 })
+    while (this.#cancelRun() || this.#startWaitingRun() || this.#handleTick());
   }
 
-  get #isOver(): boolean {
-    return this.#ticksRun >= (this.#options.runsMax ?? Number.POSITIVE_INFINITY)
+  #listLost(): Run[] {
+    const { attemptsMax = 1, recover = attemptsMax > 1 ? 'rerun' : 'mark-lost' } = this.job.stored
+    return this.#orphans.filter((run) => recover !== 'rerun' || run.losses >= 10 || run.isCancelled)
   }
 
-  readonly #isRepeated = ({ losses, isCancelled }: Run): boolean => {
-    const { attemptsMax = 1, recover = attemptsMax > 1 ? 'rerun' : 'mark-lost' } = this.#options
-    return recover === 'rerun' && losses < 10 && !isCancelled
+  #isOver({ runsMax = FOREVER } = this.job.stored): boolean {
+    return this.#ticksRun >= runsMax
   }
 
   #isTick(ms: number): boolean {
-    return this.listTicks(ms - 1, ms).length > 0
+    return listTicks(this.job.stored, ms - 1, ms).length > 0
   }
 
-  #settleEarlierTicks(): void {
-    const shared = this.#earlier.splice(0)
-    this.#drop('rescheduled', this.#skipped)
-    this.#skipped = 0
-    for (const ms of this.#catchUp(shared)) if (!this.#isOver) this.#buffer(ms)
+  #cancelRun(): boolean {
+    const later = this.#waiting.filter(
+      (run) => run.overlap === 'cancel-other' && run.dueMs <= this.job.nowMs,
+    )
+    const isReplaced = (run: Run) => later.some(({ afterCalls }) => afterCalls > run.started!.call)
+    const run = this.open.find(({ isCancelled }) => isCancelled) ?? this.active.find(isReplaced)
+    if (run) this.#record(this.#take(run), 'cancelled')
+    return run !== undefined
   }
 
   #startWaitingRun(): boolean {
-    const { overlap } = this.#options
-    const isFirst = (run: Run) => !overlap && run.cause === 'tick' && run.attempt === 1
+    const { stored, pause, nowMs } = this.job
+    const rank = (run: Run) => Number(!!stored.overlap || !isWaitingTick(run))
     const order = (a: Run, b: Run) =>
-      Number(isFirst(b)) - Number(isFirst(a)) || a.dueMs - b.dueMs || a.scheduledMs - b.scheduledMs
-    for (const run of this.waiting.toSorted(order)) {
+      rank(a) - rank(b) || a.dueMs - b.dueMs || a.scheduledMs - b.scheduledMs
+    for (const run of this.#waiting.toSorted(order)) {
       const isRequested = run.cause === 'trigger' || run.cause === 'backfill'
-      if (this.isPaused && (!isRequested || (run.attempt > 1 && run.isHeld))) continue
-      if (run.dueMs > this.nowMs) continue
-      const policy = run.cause === 'backfill' ? undefined : overlap
-      if (run.cause === 'tick' && !run.startedMs && !this.#isTick(run.scheduledMs))
-        this.#drop('rescheduled', 1)
-      else if (this.active.length === 0 || policy === 'allow' || policy === 'terminate-other')
-        this.#start(run)
-      else if (policy === 'skip' && !run.startedMs && run.cause !== 'tick') this.#drop('overlap', 1)
+      if (pause && (!isRequested || (run.attempt > 1 && run.isHeld))) continue
+      if (run.dueMs > nowMs || !(this.hasNode || run.isOwed || run.started)) continue
+      const isGone = run.isOutdated && (isSingle(stored) || !this.#isTick(run.scheduledMs))
+      if (run.cause === 'tick' && !run.started && isGone) this.#dropRun(run, 'rescheduled')
+      else if (this.#isFree(run.overlap)) this.#start(run)
+      else if (run.overlap === 'skip' && !run.started) this.#dropRun(run, 'overlap')
       else continue
-      this.waiting = this.waiting.filter((one) => one !== run)
       return true
     }
     return false
   }
 
   #handleTick(): boolean {
-    if (this.isPaused || this.#isOver || this.#due.length === 0) return false
-    if (this.#isDueInPause && this.#isTriggered) {
-      this.#drop('paused', this.#due.splice(0).length)
-      return true
-    }
-    const { overlap, catchUp } = this.#options
-    const isSingle = typeof this.#when === 'number'
-    const [ms] = this.#selectTicks(this.#due)
-    const waitingTick = this.waiting.find((run) => run.cause === 'tick' && run.attempt === 1)
-    const isBehindTick = waitingTick || this.active.some(({ cause }) => cause === 'tick')
-    const policy = overlap ?? (isSingle || !isBehindTick ? 'buffer-all' : 'skip')
-    const isFree = this.active.length === 0 || policy === 'allow' || policy === 'terminate-other'
-    // A late tick waits for a run that has begun after it was due.
-    const obstacles = this.active.filter(({ cause }) => overlap || cause === 'tick')
-    const sinceMs = Math.max(
-      ...obstacles.map((run) => run.startedMs!),
-      (!overlap && waitingTick?.dueMs) || 0,
-    )
-    const runsSeveral = catchUp === 'all' || (!catchUp && !isSingle)
-    if (!isFree && policy === 'skip' && runsSeveral && ms !== undefined && ms <= sinceMs)
-      return false
-    this.#due = this.#catchUp(this.#due).slice(1)
+    const { stored, pause, nowMs } = this.job
+    const due = this.#due.filter((ms) => ms + this.job.delayMs(stored, ms) <= nowMs)
+    if (pause || !this.hasNode || this.#isOver() || due.length === 0) return false
+    const triggersMs = this.open.map((run) => (run.cause === 'trigger' ? run.scheduledMs : 0))
+    if (Math.max(this.#triggerMs, ...triggersMs) >= this.#dueInPauseMs)
+      return this.#drop('paused', this.#due.splice(0).length)
+    const { overlap, catchUp } = stored
+    const [ms] = this.#selectTicks(due)
+    // By default, only earlier ticks are in the way. A late tick waits for those that began after it was due.
+    const beginsMs = [
+      ...this.active
+        .filter(({ cause }) => overlap || cause === 'tick')
+        .map((run) => run.started!.atMs),
+      ...this.#waiting.filter((run) => !overlap && isWaitingTick(run)).map((run) => run.dueMs),
+    ]
+    const policy = overlap ?? (isSingle(stored) || beginsMs.length === 0 ? 'buffer-all' : 'skip')
+    const isFree = this.#isFree(policy)
+    const runsSeveral = catchUp === 'all' || (!catchUp && !isSingle(stored))
+    if (!isFree && policy === 'skip' && runsSeveral && ms! <= Math.max(...beginsMs)) return false
+    this.#due = [...this.#catchUp(due).slice(1), ...this.#due.slice(due.length)]
     if (ms === undefined) return true
-    if (isFree) this.#start(this.#take(this.#buffer(ms)))
-    else if (policy === 'skip' || (policy === 'buffer-one' && this.waiting.length > 0))
-      this.#drop('overlap', 1)
-    else this.#buffer(ms)
+    if (!isFree && (policy === 'skip' || (policy === 'buffer-one' && this.#waiting.length > 0)))
+      return this.#drop('overlap', 1)
+    if (!isFree && policy === 'cancel-other')
+      for (const run of this.#waiting) if (run.cause === 'tick') this.#dropRun(run, 'replaced')
+    const run = this.#add('tick', ms)
+    if (isFree) this.#start(run)
     return true
+  }
+
+  #isFree(policy: Options['overlap']): boolean {
+    return this.active.length === 0 || policy === 'allow' || policy === 'terminate-other'
   }
 
   /** Returns the due ticks that still run. Ticks are an hour apart, and `graceMs` is ten minutes. */
   #selectTicks(due: readonly number[]): number[] {
-    const { catchUp, catchUpMax = 100 } = this.#options
-    const isUnlimited = catchUp === 'all' || (!catchUp && typeof this.#when === 'number')
-    let limitMs = isUnlimited ? Number.POSITIVE_INFINITY : 24 * HOUR_MS
-    if (catchUp === 'skip') limitMs = HOUR_MS / 6
-    if (this.nowMs >= this.#endMs) limitMs = 60_000
-    return due
-      .filter((ms) => this.nowMs - ms <= limitMs)
-      .slice(catchUp === 'all' ? -catchUpMax : -1)
+    const { stored, nowMs } = this.job
+    const { catchUp, catchUpMax = 100, windowMs, endMs = FOREVER } = stored
+    let limitMs = catchUp === 'all' || (!catchUp && isSingle(stored)) ? FOREVER : 24 * HOUR_MS
+    if (catchUp) limitMs = catchUp === 'skip' ? HOUR_MS / 6 : (windowMs ?? limitMs)
+    if (nowMs >= endMs) limitMs = 60_000
+    const inTime = due.filter((ms) => nowMs - ms - this.job.delayMs(stored, ms) <= limitMs)
+    return inTime.slice(catchUp === 'all' ? -catchUpMax : -1)
   }
 
   /** The same, and records the other ticks as missed. */
@@ -261,50 +315,76 @@ export class Model {
     const selected = this.#selectTicks(due)
     const missed = due.slice(0, due.length - selected.length)
     this.#drop('late', missed.length)
-    if (missed.length > 0) this.missedMs = missed.at(-1)
+    this.missedMs = Math.max(this.missedMs, ...missed)
     return selected
   }
 
-  #buffer(ms: number): Run {
-    this.#ticksRun++
-    this.waiting.push(this.#createRun('tick', ms))
-    return this.waiting.at(-1)!
+  #add(cause: Run['cause'], scheduledMs: number, isEarlier = false): Run {
+    const { overlap } = this.job.stored
+    if (cause === 'tick') this.#ticksRun++
+    const waits = cause === 'backfill' || (isEarlier && overlap === 'skip')
+    const run = { cause, scheduledMs, attempt: 1, losses: 0, isOwed: this.hasNode }
+    return this.#wait({ ...run, overlap: waits ? undefined : overlap })
   }
 
-  #createRun(cause: Run['cause'], scheduledMs: number): Run {
-    return { cause, scheduledMs, attempt: 1, losses: 0, dueMs: this.nowMs }
+  #wait(run: Omit<Run, 'dueMs' | 'afterCalls'>, dueMs = this.job.nowMs): Run {
+    this.#waiting.push({ ...run, dueMs, afterCalls: this.calls.length })
+    return this.#waiting.at(-1)!
   }
 
   #start(run: Run): void {
-    if (this.#options.overlap === 'terminate-other' && run.cause !== 'backfill')
+    if (run.overlap === 'terminate-other')
       for (const other of this.active.splice(0)) this.#record(other, 'terminated')
-    run.startedMs = this.nowMs
+    this.#take(run).started = {
+      job: this.job.stored,
+      atMs: this.job.nowMs,
+      call: this.calls.length,
+    }
     this.active.push(run)
-    this.calls.push(`${run.scheduledMs} #${run.attempt}`)
+    if (run.cause === 'trigger') this.#triggerMs = Math.max(this.#triggerMs, run.scheduledMs)
+    this.calls.push(toText({ ...run, cause: '' }, `version ${this.job.stored.data}`))
   }
 
   #take(run: Run): Run {
-    this.active = this.active.filter((one) => one !== run)
-    this.waiting = this.waiting.filter((one) => one !== run)
+    const lists = [this.active, this.#waiting, this.#orphans].map((list) =>
+      list.filter((one) => one !== run),
+    )
+    ;[this.active, this.#waiting, this.#orphans] = lists as [Run[], Run[], Run[]]
     return run
   }
 
-  #drop(cause: string, count: number): void {
-    if (count > 0) this.dropped[cause] = (this.dropped[cause] ?? 0) + count
+  #dropRun(run: Run, cause: string): void {
+    this.#take(run)
+    this.#drop(cause, 1)
+  }
+
+  #drop(cause: string, count: number): true {
+    this.dropped.push(...Array(count).fill(cause))
+    return true
   }
 
   #record(run: Run, outcome: string): void {
     const ms = run.scheduledMs
-    this.rows.push(`${toText(run)} ${outcome}`)
-    if (FAILURES.includes(outcome)) this.failureMs = Math.max(ms, this.failureMs ?? 0)
+    this.#rows.push(toText(run, outcome))
+    if (/failure|aborted|lost/.test(outcome)) this.#failureMs = Math.max(ms, this.#failureMs)
     if (outcome !== 'success') return
+    this.successMs = Math.max(ms, this.successMs)
     if (run.cause === 'backfill') this.#succeeded.add(ms)
-    if (ms >= (this.failureMs ?? 0)) this.failureMs = undefined
-    if (ms >= (this.missedMs ?? 0)) this.missedMs = undefined
+    if (ms >= this.#failureMs) this.#failureMs = 0
+    if (ms >= this.missedMs) this.missedMs = 0
   }
 }
 
-/** Identifies an attempt in the history. */
-export function toText(run: Pick<Run, 'scheduledMs' | 'cause' | 'attempt'>): string {
-  return `${run.scheduledMs} ${run.cause} #${run.attempt}`
+/** Lists the ticks after `fromMs` and up to `toMs`. */
+export function listTicks(job: Declaration, fromMs: number, toMs: number): number[] {
+  const { when, startMs = 0, endMs = FOREVER } = job
+  const schedule = typeof when === 'string' ? parseSchedule(when) : undefined
+  const ticks = []
+  for (let ms = fromMs - (fromMs % HOUR_MS) + HOUR_MS; ms <= toMs; ms += HOUR_MS)
+    if (ms >= startMs && ms < endMs && (schedule ? schedule.next(ms - 1) : when) === ms)
+      ticks.push(ms)
+  return ticks
 }
+
+const isSingle = ({ when }: Declaration) => typeof when === 'number'
+const isWaitingTick = ({ cause, attempt }: Run) => cause === 'tick' && attempt === 1

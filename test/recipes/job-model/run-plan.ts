@@ -1,19 +1,42 @@
 /**
  * Runs a plan on a simulated cluster and on the model, and compares them after each step. Handlers run
  * until the plan ends them, and wall clocks jump over the time between ticks.
+ *
+ * The rules leave open which instance takes a run or restores the job, and how long a backoff or a
+ * jitter lasts. The model takes these from the product.
  */
 
 import { expect } from '@jest/globals'
+import type { JobRecord } from '../../../recipes/cron/store/job.js'
 import { toRowId } from '../../../recipes/cron/store/rows.js'
+import { computeStartMs } from '../../../recipes/cron/store/ticks.js'
 import { type Coordinator, Cron, Inspector, type RunContext } from '../../../recipes/index.js'
 import { findJobProblems } from '../../../recipes/inspect/checks/job-checks.js'
 import { CoordinatorSimulation } from '../../support/simulated-cluster/coordinator-simulation.js'
 import type { Worker } from '../../support/simulated-cluster/recipe-simulation.js'
-import { Model, toText } from './model.js'
-import { HOUR_MS, type Plan, type Settings, type Step, type When } from './plans.js'
+import { type InstanceModel, JobModel, listTicks } from './model.js'
+import { type Declaration, HOUR_MS, type Plan, type Settings, type Step, toText } from './plans.js'
 
-/** Retries come due between two ticks, and no run expires. */
-const COMMON = { backoffMinMs: HOUR_MS / 6, backoffMaxMs: HOUR_MS / 6, historyAgeMs: 1e11 }
+interface Instance extends InstanceModel {
+  readonly app: Coordinator
+  readonly worker: Worker
+}
+
+/** A call of the handler that has not ended. */
+interface Call {
+  readonly instance: Instance
+  readonly part: number
+  readonly position: number
+  end(error?: Error): void
+}
+
+/** Retries come due after the jitter, and before the next tick. */
+const BACKOFF = { backoffMinMs: HOUR_MS / 3, backoffMaxMs: HOUR_MS / 3 }
+const INSTANCES_MAX = 3
+/** A job remembers 16 earlier declarations. */
+const VERSIONS_MAX = 16
+/** No step takes longer, apart from its jumps. */
+const STEP_MS_MAX = 30_000
 
 /** @throws if the product and the model differ. */
 export async function runPlan({ settings, steps }: Plan): Promise<void> {
@@ -33,20 +56,20 @@ class World {
   readonly #operator: Worker
   readonly #inspector: Inspector
   readonly #cron: Cron
-  readonly #options: object
-  readonly #createModel: () => Model
-  #model: Model
-  #when: string | number
-  #instance: { worker: Worker; app: Coordinator; cron: Cron } | undefined
+  readonly #versions: Declaration[] = []
+  readonly #instances: Instance[] = []
+  readonly #beginMs: number
+  #model: JobModel
+  #calls: string[][] = [[], []]
+  readonly #active = new Set<Call>()
+  /** The instance that misses the current step. */
+  #lagging: Instance | undefined
+  #hasLackedNodes = false
   #skippedMs = 0
   #retryAtMs = 0
   #backfills = 0
   #pauses = 0
-  #changes = 0
   #unhandledChanges = 0
-  readonly #calls: string[] = []
-  /** End the active runs, oldest first. */
-  readonly #active = new Set<(error?: Error) => void>()
 
   constructor(sim: CoordinatorSimulation, settings: Settings) {
     this.#sim = sim
@@ -55,29 +78,23 @@ class World {
     this.#inspector = new Inspector(this.#operator.client)
     this.#cron = new Cron(this.#operator.client, 'orders', { prefix: 'conclave/cron' })
     this.#skipTo(this.#hourMs + 1.5 * HOUR_MS)
-    const { endHours = 1_000, options } = settings
-    const endMs = this.#hourMs + (endHours + 0.25) * HOUR_MS
-    const grace = options.catchUp === 'skip' && { graceMs: HOUR_MS / 6 }
-    const hasRetries = options.attemptsMax !== undefined
-    this.#options = {
-      ...options,
-      ...grace,
-      ...(hasRetries ? COMMON : { historyAgeMs: 1e11 }),
-      endMs,
-    }
-    this.#when = this.#toWhen(settings.when)
-    this.#createModel = () => new Model(settings, this.#nowMs, endMs)
+    this.#beginMs = this.#nowMs
     this.#model = this.#createModel()
   }
 
   async begin(): Promise<void> {
-    await this.#start()
+    const first = this.#pickVersion(this.#settings.version)
+    for (let i = 0; i < this.#settings.nodes; i++) await this.#start(first)
     if (this.#settings.form === 'declared') return
-    await this.#store()
+    await this.#change(first)
     await this.#sim.settle(this.#cron.put({ name: 'source' }))
   }
 
   async take(step: Step): Promise<void> {
+    // A part without a node is forgotten after a day, which the model does not know.
+    if (this.#settings.nodes > 1 && this.#nowMs > this.#beginMs + 17 * HOUR_MS) return
+    await this.#endJitter(STEP_MS_MAX)
+    this.#model.advance(this.#nowMs)
     await this.#apply(step)
     await this.#settle(100)
     await this.#compare()
@@ -91,71 +108,79 @@ class World {
     return this.#nowMs - (this.#nowMs % HOUR_MS)
   }
 
-  async #apply({ kind, when, count }: Step): Promise<unknown> {
-    const [sim, model, cron, instance] = [this.#sim, this.#model, this.#cron, this.#instance]
-    model.advance(this.#nowMs)
+  get #running(): Instance[] {
+    return this.#instances.filter(({ isUp }) => isUp)
+  }
+
+  async #apply(step: Step): Promise<unknown> {
+    const { kind, version, count } = step
+    const [sim, model, cron] = [this.#sim, this.#model, this.#cron]
+    const instance = this.#running[count % this.#running.length]
+    const request = (cause: 'trigger' | 'chain' | 'backfill', times: number[]) => {
+      for (const part of model.parts) part.request(cause, times)
+    }
     switch (kind) {
       case 'succeed':
       case 'fail': {
-        const [end] = this.#active
-        if (end === undefined) return
-        end(kind === 'fail' ? new Error('no ink') : undefined)
+        const call = [...this.#active][count % this.#active.size]
+        call?.end(kind === 'fail' ? new Error('no ink') : undefined)
         await sim.run(50)
-        return model.finish(kind === 'fail' ? 'failure' : 'success', this.#retryAtMs)
+        return call && this.#end(call, kind === 'fail' ? 'failure' : 'success')
       }
       case 'nextHour':
-        this.#skipTo(Math.max(this.#nowMs, this.#hourMs + HOUR_MS / 2) + HOUR_MS / 5)
-        await this.#settle(1_100)
-        this.#skipTo(this.#hourMs + HOUR_MS)
-        return this.#settle(1_100)
-      case 'trigger': {
-        const run = await sim.settle(cron.trigger('job'))
-        return model.request('trigger', [Number.parseInt(run, 10)])
+        await this.#endJitter(HOUR_MS)
+        await this.#jumpTo(this.#hourMs + 0.9 * HOUR_MS)
+        return this.#lag(step, () => this.#jumpTo(this.#hourMs + HOUR_MS))
+      case 'endJitter':
+        return this.#endJitter(HOUR_MS)
+      case 'downtime': {
+        for (const one of this.#running) await this.#stop(one, 'stop')
+        const hours = count > 5 && this.#settings.nodes === 1 ? 30 : count
+        return this.#skipTo(this.#hourMs + (hours + 0.5) * HOUR_MS)
       }
-      case 'follow': {
+      case 'trigger':
+        return this.#lag(step, async () =>
+          request('trigger', [Number.parseInt(await sim.settle(cron.trigger('job')), 10)]),
+        )
+      case 'follow':
         if (instance === undefined || this.#settings.form !== 'put') return
-        const run = await sim.settle(cron.trigger('source'))
-        return model.request('chain', [Number.parseInt(run, 10)])
-      }
+        return request('chain', [Number.parseInt(await sim.settle(cron.trigger('source')), 10)])
       case 'backfill': {
         // Long ago, so that a time belongs to one backfill and its repairs.
         const toMs = this.#hourMs - 1_000 * HOUR_MS * ++this.#backfills
-        model.request('backfill', model.listTicks(toMs - count * HOUR_MS, toMs))
+        request('backfill', listTicks(model.stored, toMs - count * HOUR_MS, toMs))
         return sim.settle(cron.backfill('job', toMs - count * HOUR_MS, toMs))
       }
+      case 'rerun':
+        return this.#rerun(count)
       case 'pause':
-        model.pause()
+        model.setPause('call')
         this.#pauses++
         return sim.settle(cron.pause({ job: 'job' }))
       case 'resume':
-        model.isPaused = false
-        return sim.settle(cron.resume({ job: 'job' }))
-      case 'cancel':
-        return expect(await sim.settle(cron.cancel('job'))).toBe(model.cancel())
-      case 'rerun':
-        return this.#rerun(count)
+        model.pause = undefined
+        return this.#lag(step, () => sim.settle(cron.resume({ job: 'job' })))
+      case 'cancel': {
+        const runs = model.parts.reduce((sum, part) => sum + part.cancel(), 0)
+        return expect(await sim.settle(cron.cancel('job'))).toBe(runs)
+      }
+      case 'start':
+        return this.#start(model.stored)
+      case 'deploy':
+        // The old instance could start the second part before or after the change.
+        if (this.#running.length === this.#settings.nodes - 1 && instance)
+          return this.#start(model.stored)
+        return this.#lag(step, () => this.#start(this.#pickVersion(version)))
       case 'change':
         // A record keeps four earlier schedules.
-        if (instance === undefined && ++this.#unhandledChanges > 4) return
-        this.#changes++
-        this.#when = this.#toWhen(when)
-        return this.#store()
+        if (instance === undefined && ++this.#unhandledChanges > 3) return
+        return this.#lag(step, () => this.#change(this.#pickVersion(version), instance), instance)
       case 'remove':
-        if (instance === undefined || model.active.length > 0 || model.isPaused) return
-        if (this.#settings.form === 'put') await sim.settle(cron.remove('job'))
-        else await sim.settle(instance.app.unschedule('job'))
-        this.#calls.length = 0
-        this.#when = this.#toWhen(when)
-        this.#model = this.#createModel()
-        this.#model.isUp = true
-        return this.#store()
-      case 'start':
-        return instance ?? this.#start()
-      case 'downtime':
-        await this.#stop('stop')
-        return this.#skipTo(this.#hourMs + (count === 1 ? 30.5 : count + 0.5) * HOUR_MS)
+        return this.#recreate(this.#pickVersion(version))
+      case 'heal':
+        return this.#heal()
       default:
-        return this.#stop(kind)
+        return instance && this.#stop(instance, kind)
     }
   }
 
@@ -163,86 +188,195 @@ class World {
   async #rerun(position: number): Promise<void> {
     const { items, dropped } = await this.#readRows()
     const failed = items.filter(({ outcome }) => /failure|aborted|lost/.test(outcome))
-    const list = (from: number, to: number) => this.#model.listTicks(from - 1, to)
     const rows = [
       ...failed.map((row) => ({ row, times: [row.scheduledMs] })),
       ...dropped
-        .map((row) => ({ row, times: list(row.fromMs, row.toMs) }))
+        .map((row) => ({ row, times: listTicks(this.#model.stored, row.fromMs - 1, row.toMs) }))
         .filter(({ row, times }) => row.cause !== 'cancelled' && row.count === times.length)
         .filter(({ row, times }) => row.fromMs === times[0] && row.toMs === times.at(-1)),
-    ]
+    ].filter(({ times }) => !times.some((ms) => this.#model.revived.has(ms)))
     const { row, times = [] } = rows[position % rows.length] ?? {}
     if (row === undefined) return
     const calls = [1, 2].map(() => new Inspector(this.#operator.client).rerun('job', toRowId(row)))
     const [first, second] = await this.#sim.settle(Promise.all(calls))
-    expect(first!.runs + second!.runs).toBe(this.#model.rerun(times))
+    const parts = this.#model.parts.filter((_, i) => !row.lane || Number(row.lane) === i)
+    const left = new Set(parts.flatMap((part) => part.rerun(times)))
+    expect(first!.runs + second!.runs).toBe(left.size)
   }
 
-  /** A declared job changes only when an instance declares it. */
-  async #store(): Promise<void> {
-    const [when, options] = [this.#when, this.#options]
-    const isSingle = typeof when === 'number'
-    if (this.#settings.form === 'put') {
-      const time = isSingle ? { runAtMs: when } : { schedule: when }
-      const after = { job: 'source' }
-      await this.#sim.settle(this.#cron.put({ name: 'job', ...time, after, ...options }))
-    } else if (this.#instance === undefined) return
-    else {
-      const time = isSingle ? new Date(when) : when
-      await this.#sim.settle(this.#instance.app.reschedule('job', time, this.#handler, options))
+  #pickVersion(version: Step['version'] = 0): Declaration {
+    const versions = this.#versions
+    if (typeof version === 'number') return versions.at(-1 - version) ?? versions[0]!
+    if (versions.length === VERSIONS_MAX) return versions.at(-1)!
+    const toMs = (hours?: number) => hours && this.#hourMs + hours * HOUR_MS
+    const { when = versions.at(-1)!.when, bounds, options } = version
+    const next = {
+      ...versions.at(-1),
+      ...options,
+      ...(bounds && {
+        startMs: toMs(bounds[0]),
+        endMs: toMs((bounds[0] ?? 0) + bounds[1]! + 0.25) || undefined,
+      }),
+      when: typeof version.when === 'number' ? toMs(version.when) : when,
+      data: versions.length,
     }
-    this.#model.change(when)
+    if (next.catchUp !== 'one' && next.catchUp !== 'all') delete next.windowMs
+    // Several late ticks would race with the end of the run that they cancel.
+    if (next.overlap === 'cancel-other') next.catchUpMax = 1
+    const hasParts = this.#settings.nodes > 1
+    if (hasParts) delete next.windowMs
+    // The model knows neither a change of the bounds alone, nor one of a schedule with parts.
+    const same = versions.find((one) => hasParts || one.when === next.when)
+    for (const key of ['when', 'startMs', 'endMs', 'runsMax'] as const)
+      if (same) Object.assign(next, { [key]: same[key] })
+    versions.push(next as Declaration)
+    return versions.at(-1)!
   }
 
-  async #start(): Promise<void> {
-    const { app, worker } = this.#sim.createInstance(`i${this.#sim.workers.length}`, {
-      closeTimeoutMs: 2_000,
-    })
-    worker.clock.stepWall(this.#skippedMs)
-    const isDeclared = this.#settings.form === 'declared'
-    const time = typeof this.#when === 'number' ? new Date(this.#when) : this.#when
+  #toOptions({ when: _when, ...options }: Declaration) {
+    const { nodes, historyMax } = this.#settings
+    return {
+      ...{ ...options, nodes, historyMax, historyAgeMs: 1e11 },
+      ...(options.catchUp === 'skip' && { graceMs: HOUR_MS / 6 }),
+      ...(options.attemptsMax !== undefined && BACKOFF),
+    }
+  }
+
+  async #change(job: Declaration, instance?: Instance): Promise<void> {
+    if (this.#settings.form === 'declared')
+      return instance && void (await this.#declare(instance, job, 'reschedule'))
+    const time = typeof job.when === 'number' ? { runAtMs: job.when } : { schedule: job.when }
+    const after = { job: 'source' }
+    await this.#sim.settle(this.#cron.put({ name: 'job', ...time, after, ...this.#toOptions(job) }))
+    this.#model.store(job)
+  }
+
+  async #declare(instance: Instance, job: Declaration, call: 'schedule' | 'reschedule') {
+    const time = typeof job.when === 'number' ? new Date(job.when) : job.when
+    const handler = this.#createHandler(instance)
     const cron = await this.#sim.settle(
-      isDeclared
-        ? app.schedule('job', time, this.#handler, this.#options)
-        : app.schedule('idle', '@manually', () => {}),
+      instance.app[call]('job', time, handler, this.#toOptions(job)),
     )
-    if (isDeclared) this.#model.change(this.#when)
-    else cron.handle('job', this.#handler).handle('source', () => {})
+    this.#model.declare(instance, job, call === 'reschedule')
+    return cron
+  }
+
+  async #recreate(job: Declaration): Promise<void> {
+    const [instances, sim] = [this.#instances, this.#sim]
+    if (!instances.every(({ isUp }) => isUp) || instances.length === 0) return
+    if (this.#model.pause || this.#model.parts.some(({ open }) => open.length > 0)) return
+    if (this.#settings.form === 'put') await sim.settle(this.#cron.remove('job'))
+    else await sim.settle(Promise.all(instances.map(({ app }) => app.unschedule('job'))))
+    this.#calls = [[], []]
+    this.#model = this.#createModel()
+    for (const instance of instances) delete instance.declared
+    for (const instance of instances) await this.#change(job, instance)
+  }
+
+  async #start(job: Declaration): Promise<void> {
+    if (this.#instances.length === INSTANCES_MAX) return
+    const name = `i${this.#sim.workers.length}`
+    const instance = { ...this.#sim.createInstance(name, { closeTimeoutMs: 500 }), isUp: true }
+    instance.worker.clock.stepWall(this.#skippedMs)
+    this.#instances.push(instance)
+    const isDeclared = this.#settings.form === 'declared'
+    const cron = isDeclared
+      ? await this.#declare(instance, job, 'schedule')
+      : await this.#sim.settle(instance.app.schedule('idle', '@manually', () => {}))
+    if (!isDeclared) cron.handle('job', this.#createHandler(instance)).handle('source', () => {})
     cron.on('retried', ({ retryAtMs }) => {
       this.#retryAtMs = retryAtMs
     })
-    this.#instance = { app, worker, cron }
     this.#unhandledChanges = 0
-    this.#model.isUp = true
-    await this.#settle(500)
+    if (this.#lagging === undefined) await this.#settle(500)
   }
 
-  async #stop(how: 'stop' | 'crash'): Promise<void> {
-    const { app, worker } = this.#instance ?? {}
-    if (app === undefined) return
-    this.#instance = undefined
-    if (how === 'stop') await this.#sim.settle(app.close())
-    else this.#sim.kill(worker!)
+  async #stop(instance: Instance, how: 'stop' | 'crash' | 'cut'): Promise<void> {
+    const calls = [...this.#active].filter((call) => call.instance === instance)
+    // Runs that are handed over one by one start again in any order.
+    if (how === 'stop' && calls.length > 1 && this.#running.length > 1)
+      return this.#stop(instance, 'crash')
+    instance.isUp = false
+    this.#hasLackedNodes ||= this.#running.length < this.#settings.nodes
+    if (how !== 'cut') this.#instances.splice(this.#instances.indexOf(instance), 1)
+    if (how === 'stop') await this.#sim.settle(instance.app.close())
+    else this.#sim[how === 'cut' ? 'cut' : 'kill'](instance.worker)
     await this.#sim.run(how === 'stop' ? 10 : 11_000)
-    this.#active.clear()
     this.#model.advance(this.#nowMs)
-    this.#model[how]()
+    for (const call of calls) this.#end(call, how === 'stop' ? 'aborted' : 'lost')
+    await this.#settle(200)
   }
 
-  readonly #handler = ({ scheduledMs, attempt, signal }: RunContext) =>
-    new Promise<void>((resolve, reject) => {
-      const end = (error?: Error) => {
-        this.#active.delete(end)
-        if (error) reject(error)
-        else resolve()
-      }
-      this.#calls.push(`${scheduledMs} #${attempt}`)
-      this.#active.add(end)
-      signal.addEventListener('abort', () => end(signal.reason))
-    })
+  /** Lets one instance that was cut off register again. */
+  async #heal(): Promise<void> {
+    const instance = this.#instances.find(({ isUp }) => !isUp)
+    if (instance === undefined) return
+    instance.isUp = true
+    await this.#reconnect()
+    this.#unhandledChanges = 0
+  }
 
-  #toWhen(when: When): string | number {
-    return typeof when === 'string' ? when : this.#hourMs + when * HOUR_MS
+  async #reconnect(): Promise<void> {
+    this.#sim.heal()
+    for (const { isUp, worker } of this.#instances) if (!isUp) this.#sim.cut(worker)
+    await this.#sim.run(6_000)
+  }
+
+  /** Makes an instance other than `caller` miss an action, for long enough that another stands in. */
+  async #lag({ lag, count }: Step, act: () => Promise<unknown>, caller?: Instance) {
+    const others = this.#running.filter((one) => one !== caller)
+    const instance = others[count % others.length]
+    if (lag === undefined || instance === undefined) return act()
+    this.#lagging = instance
+    if (lag === 'cut') this.#sim.cut(instance.worker)
+    else instance.worker.clock.block()
+    await act()
+    await this.#sim.run(2_100)
+    this.#lagging = undefined
+    if (lag === 'cut') return this.#reconnect()
+    instance.worker.clock.unblock()
+    return this.#sim.run(1_100)
+  }
+
+  #createHandler(instance: Instance) {
+    return ({ scheduledMs, attempt, lane, data, signal }: RunContext) =>
+      new Promise<void>((resolve, reject) => {
+        const part = Number(lane)
+        const text = toText({ scheduledMs, attempt, cause: '' }, `version ${data}`)
+        const end = (error?: Error) => {
+          this.#active.delete(call)
+          if (error) reject(error)
+          else resolve()
+        }
+        const call = { instance, part, position: this.#calls[part]!.push(text) - 1, end }
+        this.#active.add(call)
+        signal.addEventListener('abort', () => end(signal.reason))
+      })
+  }
+
+  #end(call: Call, outcome: 'success' | 'failure' | 'aborted' | 'lost'): void {
+    this.#active.delete(call)
+    const wasPaused = this.#model.pause
+    this.#model.parts[call.part]!.end(call.position, outcome, this.#retryAtMs)
+    if (this.#model.pause !== wasPaused) this.#pauses++
+  }
+
+  #createModel(): JobModel {
+    return new JobModel(this.#nowMs, this.#settings.nodes, this.#instances, computeDelayMs)
+  }
+
+  /** Jumps to the start of this hour's tick, if that is at most `withinMs` away. */
+  async #endJitter(withinMs: number): Promise<void> {
+    // The delay is the same for all versions with jitter.
+    const startMs = this.#hourMs + computeDelayMs({ jitterMs: HOUR_MS / 12 }, this.#hourMs)
+    const hasJitter = this.#versions.some(({ jitterMs }) => jitterMs)
+    if (hasJitter && startMs > this.#nowMs && startMs < this.#nowMs + withinMs)
+      await this.#jumpTo(startMs)
+  }
+
+  async #jumpTo(ms: number): Promise<void> {
+    this.#skipTo(ms)
+    await this.#settle(1_100)
   }
 
   #skipTo(ms: number): void {
@@ -251,10 +385,23 @@ class World {
     for (const { clock } of this.#sim.workers) clock.stepWall(byMs)
   }
 
+  /** Gives the instances time to do all that they can, and has the model do the same. */
   async #settle(ms: number): Promise<void> {
-    this.#model.advance(this.#nowMs)
-    this.#model.settle()
+    const model = this.#model
     await this.#sim.run(ms)
+    model.advance(this.#nowMs)
+    const restorers = model.listRestorers()
+    if (restorers.length > 0) {
+      const kv = await this.#sim.settle(
+        this.#operator.client.kv.get('conclave/cron/orders/jobs/job'),
+      )
+      const { data, declaration } = kv!.json<JobRecord>()
+      const isWriter = ({ declared, byReschedule }: InstanceModel) =>
+        declared!.data === data && byReschedule === (declaration!.atMs !== undefined)
+      const writer = restorers.find(isWriter) ?? restorers[0]!
+      model.store(writer.declared!, writer)
+    }
+    model.settle()
   }
 
   #readRows() {
@@ -262,26 +409,62 @@ class World {
   }
 
   async #compare(): Promise<void> {
-    const model = this.#model
-    expect(this.#calls).toEqual(model.calls)
-    const { rows, waiting, failureMs } = model.describe()
+    const { parts, stored, pause } = this.#model
     const job = await this.#sim.settle(this.#inspector.job('orders/job'))
-    const problems = findJobProblems(job, this.#nowMs).filter((one) => one !== false)
-    const isFailing = problems.some(({ problem }) => /^(failing|last run)/.test(problem))
+    const problems = findJobProblems(job, this.#nowMs).flatMap((one) => (one ? one.problem : []))
+    const has = (pattern: RegExp) => problems.some((problem) => pattern.test(problem))
+    const views = parts.map((part) => part.describe())
+    // A later success of another part makes up for a part that has had no node.
+    const successMs = this.#hasLackedNodes ? Math.max(...parts.map((part) => part.successMs)) : 0
+    const standing = (actualMs = 0, times: number[]) =>
+      parts.length > 1 && [0, ...times].includes(actualMs)
+        ? Math.max(actualMs, ...times.filter((ms) => ms < successMs))
+        : actualMs
+    const [failuresMs, missedMs] = [
+      views.map((view) => view.failureMs),
+      parts.map((part) => part.missedMs),
+    ]
     expect({
-      ...{ running: job.running.length, waiting: job.waiting, missedMs: job.missed?.toMs },
-      failureMs: isFailing ? job.last?.scheduledMs : undefined,
-    }).toEqual({ running: model.active.length, waiting, failureMs, missedMs: model.missedMs })
-    if (this.#settings.options.historyMax! < 1_000) return
+      version: job.job.data,
+      calls: this.#calls.slice(0, parts.length),
+      running: job.running.length,
+      waiting: job.waiting,
+      failureMs: standing(has(/^(failing|last run)/) ? job.last?.scheduledMs : 0, failuresMs),
+      missedMs: standing(has(/^missed/) ? job.missed?.toMs : 0, missedMs),
+      pause: has(/^paused after a failure/) ? 'failure' : job.paused && 'call',
+      isRetrying: has(/^retrying/),
+      isStuck: parts.every(({ hasNode }) => hasNode) && has(/^(late by|will not run|a part)/),
+    }).toEqual({
+      version: stored.data,
+      calls: parts.map(({ calls }) => calls),
+      running: parts.flatMap(({ active }) => active).length,
+      waiting: views.reduce((sum, { waiting }) => sum + waiting, 0),
+      failureMs: Math.max(...failuresMs),
+      missedMs: Math.max(...missedMs),
+      pause,
+      isRetrying: parts.some(({ open }) => open.some((run) => run.attempt - run.losses > 2)),
+      isStuck: false,
+    })
+    if (this.#settings.historyMax < 1_000) return
     const { items, dropped } = await this.#readRows()
-    expect(items.map((run) => `${toText(run)} ${run.outcome}`).sort()).toEqual(rows.sort())
-    const counts: Record<string, number> = {}
-    for (const { cause, count } of dropped) counts[cause] = (counts[cause] ?? 0) + count
+    const rows = views.flatMap((view) => view.rows)
+    expect(items.map((run) => toText(run, run.outcome)).sort()).toEqual(rows.sort())
     // The rows of pauses last for seven pauses and four changes.
-    const forgotten = (this.#pauses > 7 || this.#changes > 4) && { paused: 0 }
-    expect({ ...counts, ...forgotten }).toEqual({ ...model.dropped, ...forgotten })
-    expect((await this.#sim.settle(this.#cron.history('job', { limit: 1_000 }))).length).toBe(
-      rows.length,
+    const isKept = (cause: string) =>
+      cause !== 'paused' || (this.#pauses <= 7 && this.#model.changes <= 5)
+    const causes = dropped.flatMap(({ cause, count, lane }) =>
+      Array<string>(count * (cause === 'paused' && !lane ? parts.length : 1)).fill(cause),
     )
+    const expected = parts.flatMap((part) => part.dropped)
+    expect(causes.filter(isKept).sort()).toEqual(expected.filter(isKept).sort())
+    const history = await this.#sim.settle(this.#cron.history('job', { limit: 1_000 }))
+    expect(history.length).toBe(rows.length)
   }
+}
+
+function computeDelayMs({ jitterMs }: Pick<Declaration, 'jitterMs'>, tickMs: number): number {
+  const ticks = { next: () => undefined, previous: () => undefined }
+  const delayMs = computeStartMs({ name: 'job', jitterMs }, ticks, tickMs) - tickMs
+  if (!(delayMs >= 0 && delayMs <= (jitterMs ?? 0))) throw new Error(`The jitter is ${delayMs} ms.`)
+  return delayMs
 }
