@@ -228,3 +228,24 @@ test('the record of a job does not grow with the changes whose ticks have run', 
   }
   expect(Math.max(...sizes)).toBeLessThan(sizes[4]! + 20)
 })
+
+test.each([
+  ['b', 1],
+  [undefined, 1],
+  ['a', 0],
+])('after a backfill with the data %s, one with a has %d run to repair', async (data, runs) => {
+  const a = sim.createNode('a')
+  const inspector = new Inspector(a.worker.client)
+  let calls = 0
+  a.cron.handle('work', () => calls++ === 0 && Promise.reject(new Error('no')))
+  await sim.settle(a.cron.start())
+  await sim.put(a, { name: 'work', schedule: '@yearly' })
+  for (const one of ['a', data]) {
+    await sim.settle(a.cron.backfill('work', Date.UTC(2020, 0), Date.UTC(2021, 0), { data: one }))
+    await sim.run(100)
+  }
+  const { items } = await sim.settle(inspector.runs('work'))
+  const row = items.find(({ outcome }) => outcome === 'failure')!
+  expect(row.isRepaired ?? false).toBe(runs === 0)
+  expect(await sim.settle(inspector.rerun('work', toRowId(row)))).toMatchObject({ runs })
+})

@@ -179,6 +179,8 @@ export interface RunRecord extends LaneId {
   readonly data?: unknown
   /** Set instead of `data` if such a run had the job's data. */
   readonly hasJobData?: true
+  /** @internal Identifies the data of a backfill that has succeeded. Stored since 0.8. */
+  readonly dataDigest?: string
 }
 
 /** Whether a user has asked for the run, and could give it data of its own. */

@@ -7,12 +7,13 @@
  * rows of pauses and of the standing can last longer, so a success also leaves a mark for them.
  */
 
+import { createHash } from 'node:crypto'
 import { type KeyValue, type Op, op, type Range } from '../../../client/index.js'
 import type { DroppedRow } from './dropped-ticks.js'
 import { type CronKeys, runName } from './keys.js'
 import type { LiveIndex } from './live-index.js'
 import { listPeriods } from './pause-record.js'
-import { type OpenRunRecord, type RunRecord, runCodec } from './records.js'
+import { type RunRecord, runCodec } from './records.js'
 import { findOrigin, isRepair } from './rows.js'
 
 /** A row of a history. Only what has happened after `revision` repairs it. */
@@ -21,11 +22,17 @@ export interface StoredRow<Row = RunRecord | DroppedRow> {
   readonly revision: number
 }
 
-type Run = Pick<OpenRunRecord, 'run' | 'lane' | 'cause' | 'scheduledMs'>
+type Run = Pick<RunRecord, 'run' | 'lane' | 'cause' | 'scheduledMs' | 'dataDigest'>
 
 /** Upper bounds on the runs and marks that are read for some rows. */
 const RUNS_MAX = 2_000
 const MARKS_MAX = 10_000
+
+/** Identifies the data of a run, which a success does not keep. Empty for the job's own data. */
+export function digestData({ data }: { readonly data?: unknown }): string {
+  if (data === undefined) return ''
+  return createHash('sha256').update(JSON.stringify(data)).digest('base64url').slice(0, 12)
+}
 
 /** Returns the period of a row, and the number of its times. */
 export function toSpan(row: RunRecord | DroppedRow) {
@@ -56,12 +63,17 @@ export function parseSuccesses(kvs: readonly KeyValue[]): StoredRow<Run>[] {
   })
 }
 
-/** Returns those of `runs` that repeat a time of the row. */
+/** Returns those of `runs` that repeat a time of the row, with its data. */
 export function listRepeats({ row, revision }: StoredRow, runs: readonly StoredRow<Run>[]): Run[] {
   const { fromMs, toMs } = toSpan(row)
   const origin = findOrigin(row)
-  const repeats = (run: Run) =>
-    isRepair(run) ? findOrigin(run) === origin : run.cause === 'backfill' || run.cause === 'tick'
+  const digest = 'fromMs' in row ? '' : digestData(row)
+  const repeats = (run: Run) => {
+    if (isRepair(run)) return findOrigin(run) === origin
+    if (run.cause === 'tick') return digest === ''
+    // A backfill of 0.7 has no digest, and may be a repair.
+    return run.cause === 'backfill' && (run.dataDigest ?? digest) === digest
+  }
   return runs
     .filter((one) => one.revision > revision)
     .map((one) => one.row)
@@ -71,13 +83,15 @@ export function listRepeats({ row, revision }: StoredRow, runs: readonly StoredR
 
 /** Returns the operation that marks a tick as repaired, if a row may outlast its run. */
 export function createMarkOps(keys: CronKeys, index: LiveIndex, record: RunRecord): Op[] {
-  const { job, run, lane, cause, scheduledMs, outcome } = record
+  const { job, run, lane, cause, scheduledMs, outcome, dataDigest } = record
   if (cause !== 'backfill' || outcome !== 'success') return []
   const isWanted = isRepair(record)
     ? findOrigin(record) === ''
-    : listPauses(index, job).some(([fromMs, toMs]) => fromMs < scheduledMs && scheduledMs <= toMs)
+    : !dataDigest &&
+      listPauses(index, job).some(([fromMs, toMs]) => fromMs < scheduledMs && scheduledMs <= toMs)
   const key = `${keys.marksPrefix(job)}${runName(scheduledMs)}@${lane}`
-  return isWanted ? [op.put(key, JSON.stringify({ run, lane, cause, scheduledMs, outcome }))] : []
+  const mark = { run, lane, cause, scheduledMs, outcome, dataDigest }
+  return isWanted ? [op.put(key, JSON.stringify(mark))] : []
 }
 
 /** Returns the operation that deletes the marks before all rows that need them. */

@@ -14,7 +14,13 @@ import { type IndexedJob, LiveIndex } from './live-index.js'
 import { listLostRuns } from './lost-runs.js'
 import { BACKFILL_MAX, createBackfillRun, readLanes, writeAll } from './manual.js'
 import { isRequested } from './records.js'
-import { listRepeats, listSuccessReads, parseSuccesses, type StoredRow } from './repairs.js'
+import {
+  digestData,
+  listRepeats,
+  listSuccessReads,
+  parseSuccesses,
+  type StoredRow,
+} from './repairs.js'
 import { findOrigin, REPAIR } from './rows.js'
 import { createTicks, hasTick, listUpcomingTicks } from './ticks.js'
 
@@ -100,7 +106,10 @@ async function readRepeats(
     .lanesOf(name)
     .flatMap(({ openRuns }) => [...openRuns.values()].map(({ value }) => value))
     .filter(({ run, lane }) => !lost.some((one) => one.run === run && one.lane === lane))
-    .map((row) => ({ row, revision: Number.POSITIVE_INFINITY }))
+    .map((one) => ({
+      row: { ...one, dataDigest: digestData(one) },
+      revision: Number.POSITIVE_INFINITY,
+    }))
   return {
     repeats: listRepeats(stored, [...open, ...parseSuccesses([...runs!, ...marks!])]),
     revision,

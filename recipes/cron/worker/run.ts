@@ -25,6 +25,7 @@ import { spellJob } from '../store/job-names.js'
 import { laneName } from '../store/keys.js'
 import type { OpenRunRecord, RunRecord } from '../store/records.js'
 import { noteData } from '../store/records.js'
+import { digestData } from '../store/repairs.js'
 import type { ClaimContext } from './claim-context.js'
 import type { JobHandler, RunContext } from './run-context.js'
 import { PROGRESS_LENGTH_MAX, RunProgress } from './run-progress.js'
@@ -188,7 +189,9 @@ export class Run {
       node: this.#deps.context.node,
       fencingToken: this.fencingToken,
       ...(failure && { error: formatFailure(failure), failure }),
-      ...((reason || failure) && noteData(this.open)),
+      ...(reason || failure
+        ? noteData(this.open)
+        : cause === 'backfill' && { dataDigest: digestData(this.open) }),
       ...(log !== undefined && { log }),
       ...(progress !== undefined && { progress }),
     }
