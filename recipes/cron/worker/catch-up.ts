@@ -51,9 +51,7 @@ export function checkMissedTicks(
   }
   const { catchUp, catchUpMax } = job.value
   const isDefault = hasDefaultCatchUp(job.value)
-  // The last tick before `endMs` must survive a failover.
-  const endedMs = wallMs >= job.value.endMs! ? DEFAULTS.graceMs : Number.POSITIVE_INFINITY
-  const oldestMs = wallMs - Math.min(latenessMaxMs(job), endedMs)
+  const oldestMs = Math.max(wallMs - latenessMaxMs(job), findOldestAfterEnd(job, wallMs))
   // Jitter delays the start but does not make a tick late.
   const isInTime = computeStartMs(job.value, job.ticks, newest) >= oldestMs
   let tickMs = isInTime ? newest : undefined
@@ -65,8 +63,13 @@ export function checkMissedTicks(
   return { tickMs, upToMs: tickMs ?? newest, missed: dropped?.count ?? 0, dropped }
 }
 
+/** Returns the earliest start that `endMs` still allows. The last tick must survive a failover. */
+export function findOldestAfterEnd({ value }: IndexedJob, wallMs: number): number {
+  return wallMs >= value.endMs! ? wallMs - DEFAULTS.graceMs : Number.NEGATIVE_INFINITY
+}
+
 /** Returns how late a tick may run. By default, a job that runs only once has no limit. */
-function latenessMaxMs({ value }: IndexedJob): number {
+export function latenessMaxMs({ value }: IndexedJob): number {
   const { catchUp, graceMs = DEFAULTS.graceMs, windowMs, runAtMs } = value
   const isDefault = runAtMs === undefined ? hasDefaultCatchUp(value) : catchUp === undefined
   if (isDefault && isSingle(value)) return Number.POSITIVE_INFINITY

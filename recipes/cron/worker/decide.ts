@@ -31,7 +31,12 @@ import {
 } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
 import { computeStartMs, excludePeriods, hasTick } from '../store/ticks.js'
-import { checkMissedTicks, type MissedTicks } from './catch-up.js'
+import {
+  checkMissedTicks,
+  findOldestAfterEnd,
+  latenessMaxMs,
+  type MissedTicks,
+} from './catch-up.js'
 import { findEarlierTicks } from './earlier-ticks.js'
 import {
   chooseActionWhileFull,
@@ -129,6 +134,12 @@ function createDropStep(view: LaneView, open: OpenRun, cause: DroppedTicks['caus
   return createStep(view, 'end', { ends: [{ open }], drops })
 }
 
+/** Ends a waiting tick that may no longer start. */
+function createMissStep(view: LaneView, open: OpenRun, cause: DroppedTicks['cause']): Step {
+  const { state, ...step } = createDropStep(view, open, cause)
+  return { ...step, state: { ...state, missed: state.missed + 1 }, missed: 1 }
+}
+
 function toDrop(scheduledMs: number, cause: DroppedTicks['cause']): DroppedTicks {
   return { cause, fromMs: scheduledMs, toMs: scheduledMs, count: 1 }
 }
@@ -180,17 +191,33 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
       view.job.value.runAtMs === undefined &&
       hasTick(view.job.ticks, open.value.scheduledMs)
     if (isOutdated && attempt === 1 && !isKept) return createDropStep(view, open, 'rescheduled')
+    const isUnstarted = attempt === 1 && scheduleSetMs !== undefined
+    if (isUnstarted && wasPausedTooLong(view, open)) return createMissStep(view, open, 'paused')
     // First attempts are due at once, regardless of the clock of the client that requested them.
     if (attempt > 1 && dueMs > wallMs) return dueMs
-    if (isFree || overlap === 'allow') return createStartStep(view, open.value, { replaces: open })
-    if (overlap === 'terminate-other')
-      return createStartStep(view, open.value, { replaces: open, ends: toTerminatedRuns(view) })
+    if (isFree || overlap === 'allow' || overlap === 'terminate-other') {
+      if (isUnstarted && isLateForEnd(view, open, wallMs)) return createMissStep(view, open, 'late')
+      const ends = !isFree && overlap === 'terminate-other' ? toTerminatedRuns(view) : []
+      return createStartStep(view, open.value, { replaces: open, ends })
+    }
     const isRequired = attempt > 1 || waitsWhileRunning(cause)
     const isLimited = cause === 'chain' && view.job.value.overlap === undefined
     const isSkipped = overlap === 'skip' || (isLimited && ++chained > WAITING_MAX)
     if (isSkipped && !isRequired) return createDropStep(view, open, 'overlap')
   }
   return FOREVER
+}
+
+/** Whether a pause has held a tick for longer than `catchUp` allows. `overlap` asks for any wait. */
+function wasPausedTooLong({ job, pauses }: LaneView, { value }: OpenRun): boolean {
+  if (job.value.overlap !== undefined) return false
+  return pauses
+    .flatMap((pause) => (pause ? listPeriods(pause.value) : []))
+    .some(([fromMs, toMs]) => toMs - Math.max(fromMs, value.dueMs) > latenessMaxMs(job))
+}
+
+function isLateForEnd({ job }: LaneView, { value }: OpenRun, wallMs: number): boolean {
+  return computeStartMs(job.value, job.ticks, value.scheduledMs) < findOldestAfterEnd(job, wallMs)
 }
 
 function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision {

@@ -1,0 +1,64 @@
+/** What becomes of due ticks that a run, a pause or downtime has held up. */
+
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import {
+  type CronNode,
+  CronSimulation,
+} from '../../../test/support/simulated-cluster/cron-simulation.js'
+import { type CronJob, Inspector } from '../../index.js'
+
+let sim: CronSimulation
+let admin: CronNode
+let inspector: Inspector
+let startMs: number
+
+beforeEach(async () => {
+  sim = await CronSimulation.start()
+  admin = sim.createNode('admin')
+  inspector = new Inspector(admin.worker.client)
+  startMs = sim.wallMs - (sim.wallMs % 10_000) + 10_000
+  await runTo(0.5)
+})
+afterEach(() => sim.stop())
+
+/** Times are in seconds since the start of the test. */
+const runTo = (seconds: number) => sim.run(startMs + seconds * 1_000 - sim.wallMs)
+const toSeconds = (ms: number) => Math.floor((ms - startMs) / 1_000)
+const put = (job: Partial<CronJob>) =>
+  sim.put(admin, { name: 'work', schedule: '*/10 * * * * *', ...job })
+const pause = () => sim.settle(admin.cron.pause({ job: 'work' }))
+const resume = () => sim.settle(admin.cron.resume({ job: 'work' }))
+const listCalls = () => sim.calls.map(({ scheduledMs }) => toSeconds(scheduledMs))
+const readRows = async () => (await sim.settle(inspector.runs('work'))).dropped.toReversed()
+const listRows = async () =>
+  (await readRows()).map((row) => `${row.cause} ${toSeconds(row.fromMs)} x${row.count}`)
+
+test.each([
+  [30_000, [0, 10], []],
+  [80_000, [0], ['late 10 x1']],
+])(
+  'after endMs, a tick behind a trigger of %d ms may be a minute late',
+  async (ms, calls, rows) => {
+    await sim.startNode('a', { work: ms })
+    await put({ endMs: startMs + 15_000 })
+    await sim.settle(admin.cron.trigger('work'))
+    await runTo(85)
+    expect([listCalls(), await listRows()]).toEqual([calls, rows])
+  },
+)
+
+test.each<[Partial<CronJob>, number[], string[]]>([
+  [{ graceMs: 2_000 }, [0], ['paused 10 x1']],
+  [{ graceMs: 6_000 }, [0, 10], []],
+  [{ graceMs: 2_000, overlap: 'buffer-all' }, [0, 10], []],
+])('with %j, a pause of 5 s of a waiting tick leaves the runs %j', async (job, calls, rows) => {
+  await sim.startNode('a', { work: 14_000 })
+  await put(job)
+  await sim.settle(admin.cron.trigger('work'))
+  await runTo(13)
+  await pause()
+  await runTo(18)
+  await resume()
+  await runTo(19)
+  expect([listCalls(), await listRows()]).toEqual([calls, rows])
+})
