@@ -21,7 +21,7 @@ import { computeCountedUpToMs } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
 import { isRepeatedAfterLoss } from '../store/lost-runs.js'
 import { listDroppingPeriods, listPeriods } from '../store/pause-record.js'
-import { isOwed } from '../store/placement.js'
+import { hasPart, isOwed } from '../store/placement.js'
 import {
   isRequested,
   type OpenRunRecord,
@@ -166,6 +166,8 @@ function findCleanUpStep(view: LaneView, wallMs: number): Decision {
     return wallMs < dropAtMs ? dropAtMs : createDropStep(view, oldest, 'late')
   }
   if (view.state === undefined || view.openRuns.length + view.markers.size > 0) return FOREVER
+  // A part catches up from its counter when it gets a node again.
+  if (hasPart(view.job.value, view.id.lane)) return FOREVER
   const forgetAtMs = view.state.value.lastMs + windowMs + 1
   return wallMs < forgetAtMs ? forgetAtMs : createStep(view, 'forget')
 }
@@ -271,10 +273,14 @@ function findDueTicks(view: LaneView, fromMs: number, wallMs: number): MissedTic
   return { tickMs: undefined, upToMs: singleMs, missed: 1, dropped: toDrop(singleMs, 'paused') }
 }
 
-/** A lane without a node loses its counter after a day, so it may have run the ticks before that. */
+/**
+ * A part that has lost its counter may have run the ticks before the last day. 0.7 deletes the counter
+ * of a part without a node, but not if the job has had no window since it got its schedule.
+ */
 function limitWindow({ job, id, state }: LaneView): LaneView['job'] {
-  const { catchUp, windowMs = DEFAULTS.windowMs } = job.value
-  const mayHaveLostCounter = state === undefined && id.lane !== ''
+  const { catchUp, windowMs = DEFAULTS.windowMs, times } = job.value
+  const isUnchanged = times !== undefined && times.revision === undefined
+  const mayHaveLostCounter = state === undefined && id.lane !== '' && !isUnchanged
   return mayHaveLostCounter && catchUp === 'all'
     ? { ...job, value: { ...job.value, windowMs } }
     : job

@@ -117,7 +117,7 @@ test('a part that never had a node waits for one, and doctor says so', async () 
   expect([await listSuccesses(), await doctor()]).toEqual(['01', []])
 })
 
-test("a part that had no node for days repeats no tick with catchUp: 'all'", async () => {
+test("a part that had no node for days runs each tick once with catchUp: 'all'", async () => {
   const skip = async (ms: number) => {
     for (const { clock } of sim.workers) clock.stepWall(ms)
     await sim.run(12_000)
@@ -125,13 +125,22 @@ test("a part that had no node for days repeats no tick with catchUp: 'all'", asy
   const findNode = await start(2, { schedule: '@daily', catchUp: 'all' })
   await skip(86_400_000)
   await sim.settle(findNode('1').cron.close())
-  await skip(2 * 86_400_000)
+  await skip(3 * 86_400_000)
   const next = sim.createNode('next', { work: 0 }, { tags: { role: 'sync' } })
-  next.worker.clock.stepWall(3 * 86_400_000)
+  next.worker.clock.stepWall(4 * 86_400_000)
   await sim.settle(next.cron.start())
   await sim.run(20_000)
   const runs = sim.calls.map(({ lane, scheduledMs }) => `${lane} ${scheduledMs}`)
-  expect(runs).toEqual([...new Set(runs)])
+  expect([runs.length, new Set(runs).size]).toEqual([8, 8])
+})
+
+test("parts that have never run catch up for days with catchUp: 'all'", async () => {
+  await start(0, { schedule: '@daily', catchUp: 'all', nodes: 2 })
+  const node = sim.createNode('a', { work: 0 }, { tags: { role: 'sync' } })
+  for (const { clock } of sim.workers) clock.stepWall(3 * 86_400_000)
+  await sim.settle(node.cron.start())
+  await sim.run(12_000)
+  expect(await listSuccesses()).toBe('000')
 })
 
 test.each([
