@@ -1,9 +1,13 @@
 /**
- * Ticks that did not run. Consecutive ones with the same cause form a series, which has one key.
+ * Ticks that did not run. Consecutive ones with the same cause form a series, which has one key. A series
+ * ends at a pause and at a change of the schedule, so that a repair can list its ticks.
  *
  * The step that drops ticks writes their series, and keeps it in the lane's counter until a run starts,
  * so that the next step can extend it without a read. Series are pruned with the runs before them.
  */
+
+/** The part of `Ticks` that this file needs. The dashboard's page imports it. */
+type Ticks = Record<'next' | 'previous', (ms: number) => number | undefined>
 
 /** Each cause, the outcome of its ticks, and its words for people. */
 export const DROP_CAUSES = {
@@ -77,7 +81,7 @@ const COUNT_MAX = 1_000
 
 /** Describes the ticks between two times, both excluded. Returns undefined if there is none. */
 export function summarizeTicks(
-  ticks: Record<'next' | 'previous', (ms: number) => number | undefined>,
+  ticks: Ticks,
   afterMs: number,
   beforeMs: number,
   cause: DroppedTicks['cause'],
@@ -87,6 +91,21 @@ export function summarizeTicks(
   for (let ms = fromMs; ms !== undefined && ms < beforeMs && count < COUNT_MAX; ms = ticks.next(ms))
     count++
   return count > 0 ? { cause, fromMs: fromMs!, toMs: ticks.previous(beforeMs)!, count } : undefined
+}
+
+/** Divides dropped ticks after each of the times `breaksMs`. */
+export function splitTicks(
+  ticks: Ticks,
+  drop: DroppedTicks | undefined,
+  breaksMs: readonly number[],
+): DroppedTicks[] {
+  if (drop === undefined) return []
+  const inner = breaksMs.filter((ms) => drop.fromMs <= ms && ms < drop.toMs).sort((a, b) => a - b)
+  if (inner.length === 0) return [drop]
+  const bounds = [drop.fromMs - 1, ...inner.map(Math.floor), drop.toMs]
+  return bounds
+    .slice(1)
+    .flatMap((ms, i) => summarizeTicks(ticks, bounds[i]!, ms + 1, drop.cause) ?? [])
 }
 
 /** Returns the series of a lane that no run has followed. */
@@ -100,18 +119,23 @@ export function findOpenSeries(
  * Returns the series to write, oldest first.
  *
  * @param ticks of the counter after the step.
+ * @param hasGap whether the ticks at two times do not follow each other.
  * @param setMs when the schedule was set. An older time may already have a series with the same cause.
  */
 export function extendSeries(
   open: DroppedSeries | undefined,
   drops: readonly DroppedTicks[],
   ticks: number,
+  hasGap: (fromMs: number, toMs: number) => boolean,
   setMs = 0,
 ): DroppedSeries[] {
   const all: DroppedSeries[] = []
   for (const drop of drops) {
     const last = all.at(-1) ?? open
-    if (last?.cause !== drop.cause)
+    if (
+      last?.cause !== drop.cause ||
+      hasGap(Math.min(last.toMs, drop.toMs), Math.max(last.fromMs, drop.fromMs))
+    )
       all.push({ ...drop, keyMs: drop.fromMs, ticks, ...(drop.fromMs < setMs && { setMs }) })
     else {
       const [fromMs, toMs] = [Math.min(last.fromMs, drop.fromMs), Math.max(last.toMs, drop.toMs)]

@@ -49,6 +49,13 @@ export function listPausedTicks({ job, state, pauses }: Records, nowMs: number, 
   )
 }
 
+/** Lists the times after which a row of dropped ticks ends: pauses and changes of the schedule. */
+export function listBreaks({ job, pauses }: Records): number[] {
+  const changesMs = (job.value.times?.earlier ?? []).map(({ untilMs }) => untilMs)
+  const periods = pauses.flatMap((pause) => pause?.value.periods ?? [])
+  return [...changesMs, ...periods.map(([fromMs]) => fromMs)]
+}
+
 /** Stores the rows that a counter passes. 0.7 computes them too, and overlooks a row in this form. */
 export function createPausedOps(keys: CronKeys, records: Records, lastMs: number): Op[] {
   const prefix = keys.droppedPrefix(records.job.value.name)

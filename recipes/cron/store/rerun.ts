@@ -125,7 +125,8 @@ function listDroppedTicks({ value, ticks }: IndexedJob, row: DroppedRow): number
   )
   for (const schedule of [ticks, ...earlier.reverse()]) {
     const all = listUpcomingTicks(schedule, fromMs - 1, 2 * BACKFILL_MAX).filter((ms) => ms <= toMs)
-    const found = [all, all.filter((ms) => cause === 'rescheduled' && !hasTick(ticks, ms))].find(
+    // A change skips the ticks that the new schedule lacks, and the others can be late.
+    const found = [all, all.filter((ms) => hasTick(ticks, ms) !== (cause === 'rescheduled'))].find(
       (times) => times.length === count && times[0] === fromMs && times.at(-1) === toMs,
     )
     if (found !== undefined && count <= BACKFILL_MAX) return found

@@ -24,7 +24,7 @@ import { openRunCodec } from '../store/codecs.js'
 import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import { createOrphanRunRecord } from '../store/lost-runs.js'
-import { createPausedOps } from '../store/paused-ticks.js'
+import { createPausedOps, listBreaks } from '../store/paused-ticks.js'
 import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
 import { isRequested } from '../store/records.js'
 import { createMarkOps } from '../store/repairs.js'
@@ -139,7 +139,9 @@ function createStepOps(
 function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string): Op[] {
   const { ticks } = step.state
   const open = findOpenSeries(view.state?.value)
-  const series = extendSeries(open, step.drops, ticks, view.job.value.times?.atMs)
+  const hasGap = (fromMs: number, toMs: number) =>
+    view.job.ticks.next(fromMs)! < toMs || listBreaks(view).some((ms) => fromMs <= ms && ms < toMs)
+  const series = extendSeries(open, step.drops, ticks, hasGap, view.job.value.times?.atMs)
   const isStart = step.kind === 'start'
   const dropped = isStart ? undefined : (series.at(-1) ?? open)
   const state = { by, ...step.state, dropped, ...(isStart && ticks === 0 && { hasStarted: true }) }

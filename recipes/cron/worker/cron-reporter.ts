@@ -77,10 +77,11 @@ export class CronReporter {
   /** Reports a committed step. `started` is emitted elsewhere, when the handler is called. */
   reportStep({ job, lane }: LaneId, { kind, missed, drops, open, ends, state }: Step): void {
     const upToMs = open?.scheduledMs ?? state.lastMs
-    for (const [i, drop] of drops.entries()) {
+    const isMissHeard = missed > 0 && this.#emit('missed', { job, lane, count: missed, upToMs })
+    for (const drop of drops) {
       const isHeard =
-        i === 0 && missed > 0
-          ? this.#emit('missed', { job, lane, count: missed, upToMs })
+        missed > 0 && DROP_CAUSES[drop.cause].outcome === 'missed'
+          ? isMissHeard
           : this.#emit('skipped', { job, lane, scheduledMs: drop.fromMs })
       if (!isHeard) this.#logDrop(job, drop)
     }

@@ -15,12 +15,13 @@
  */
 
 import { startsWhilePaused, waitsWhileRunning } from '../store/call-table.js'
-import type { DroppedTicks } from '../store/dropped-ticks.js'
+import { type DroppedTicks, splitTicks } from '../store/dropped-ticks.js'
 import { DEFAULTS, isSingle } from '../store/job.js'
 import { computeCountedUpToMs } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
 import { isRepeatedAfterLoss } from '../store/lost-runs.js'
 import { listDroppingPeriods, listPeriods } from '../store/pause-record.js'
+import { listBreaks } from '../store/paused-ticks.js'
 import { hasPart, isOwed } from '../store/placement.js'
 import {
   isRequested,
@@ -30,7 +31,7 @@ import {
   type StoredLaneState,
 } from '../store/records.js'
 import type { StoredRecord } from '../store/stored-record.js'
-import { computeStartMs, excludePeriods, hasTick } from '../store/ticks.js'
+import { computeStartMs, excludePeriods, hasTick, type Ticks } from '../store/ticks.js'
 import {
   checkMissedTicks,
   findOldestAfterEnd,
@@ -72,16 +73,14 @@ export function decideWhileFull(view: LaneView, wallMs: number): Decision {
 
 /** Returns when the earliest run that has not started was or will be due; `Infinity` without one. */
 export function findNextDueMs(view: LaneView): number {
-  const { job, pauses, openRuns } = view
+  const { job, openRuns } = view
   const paused = isPaused(view)
   const waitingMs = openRuns
     .filter((open) => open.value.phase === 'waiting' && !isHeldByPause(view, open))
     .reduce((earliest, { value }) => Math.min(earliest, value.dueMs), FOREVER)
   const counter = createCounter(view)
   if (paused || counter.ticks >= (job.value.runsMax ?? FOREVER)) return waitingMs
-  const tickMs = excludePeriods(job.ticks, listDroppingPeriods(job.value, pauses)).next(
-    counter.lastMs,
-  )
+  const tickMs = createDueTicks(view).next(counter.lastMs)
   return Math.min(
     waitingMs,
     tickMs === undefined ? FOREVER : computeStartMs(job.value, job.ticks, tickMs),
@@ -98,10 +97,10 @@ function findChangeStep(view: LaneView, wallMs: number): Step | undefined {
     ...createTickRun(view, ms, wallMs),
     ...(overlap === 'skip' && { overlap: 'buffer-all' as const }),
   }))
-  const missed = earlier.missed?.count ?? 0
+  const missed = earlier.missed.reduce((sum, { count }) => sum + count, 0)
   const counts = { ticks: counter.ticks + buffered.length, missed: counter.missed + missed }
   const state = { ...counter, ...counts, ...(view.state === undefined && { hasStarted: false }) }
-  const drops = [earlier.missed ?? [], earlier.skipped].flat()
+  const drops = [...earlier.missed, ...earlier.skipped]
   return createStep(view, 'buffer', { state, buffered, missed, drops })
 }
 
@@ -230,7 +229,7 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
   if (typeof due === 'number') return due
   const state = { ...before, lastMs: due.upToMs, missed: before.missed + due.missed }
   const { tickMs, missed } = due
-  const drops = due.dropped ? [due.dropped] : []
+  const drops = due.dropped ? splitTicks(createDueTicks(view), due.dropped, listBreaks(view)) : []
   if (tickMs === undefined) return createStep(view, 'miss', { state, missed, drops })
   const change = { state: { ...state, ticks: state.ticks + 1 }, missed, drops }
   const open = createTickRun(view, tickMs, wallMs)
@@ -259,13 +258,18 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
   }
 }
 
+/** Returns the ticks that no ended pause has dropped. */
+function createDueTicks({ job, pauses }: LaneView): Ticks {
+  return excludePeriods(job.ticks, listDroppingPeriods(job.value, pauses))
+}
+
 /** Same as {@link checkMissedTicks}, but applies the pauses that have ended. */
 function findDueTicks(view: LaneView, fromMs: number, wallMs: number): MissedTicks | number {
   const { pauses } = view
   const job = limitWindow(view)
   if (!pauses.some(Boolean)) return checkMissedTicks(job, fromMs, wallMs)
   const periods = listDroppingPeriods(job.value, pauses)
-  const ticks = job.value.runAtMs === undefined ? excludePeriods(job.ticks, periods) : job.ticks
+  const ticks = job.value.runAtMs === undefined ? createDueTicks(view) : job.ticks
   const singleMs = isSingle(job.value) ? ticks.next(fromMs) : undefined
   if (singleMs === undefined || !isDroppedByPause(view, singleMs, periods))
     return checkMissedTicks({ ...job, ticks }, fromMs, wallMs)

@@ -3,11 +3,11 @@
  * the lane's counter is older than that schedule, so the first step after the change handles them all.
  */
 
-import { type DroppedTicks, summarizeTicks } from '../store/dropped-ticks.js'
+import { type DroppedTicks, splitTicks, summarizeTicks } from '../store/dropped-ticks.js'
 import { type EarlierSchedule, isSingle } from '../store/job.js'
 import { listUnhandledSchedules } from '../store/job-times.js'
 import { listDroppingPeriods } from '../store/pause-record.js'
-import { listPausedTicks } from '../store/paused-ticks.js'
+import { listBreaks, listPausedTicks } from '../store/paused-ticks.js'
 import { hasPart } from '../store/placement.js'
 import { createTicks, excludePeriods, hasTick, type Ticks } from '../store/ticks.js'
 import { checkMissedTicks } from './catch-up.js'
@@ -17,7 +17,7 @@ import type { LaneView } from './step.js'
 export interface EarlierTicks {
   /** Those that each later schedule has too, and that its `catchUp` lets run, oldest first. */
   readonly toRun: readonly number[]
-  readonly missed: DroppedTicks | undefined
+  readonly missed: readonly DroppedTicks[]
   /** Those that a later schedule does not have. */
   readonly skipped: readonly DroppedTicks[]
 }
@@ -50,7 +50,9 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
     )
     // A single time in the past is due under the current schedule itself.
     for (const ms of both) if (ms <= job.value.sinceMs) shared.add(ms)
-    return summarizeTicks(exclude(ticks, new Set(both)), afterMs, beforeMs, 'rescheduled') ?? []
+    const others = exclude(ticks, new Set(both))
+    const drop = summarizeTicks(others, afterMs, beforeMs, 'rescheduled')
+    return splitTicks(others, drop, listBreaks(view))
   })
   // Any step stores the rows of pauses.
   const paused = state || lane === '' ? listPausedTicks(view, job.value.sinceMs) : []
@@ -96,7 +98,8 @@ function exclude(ticks: Ticks, times: ReadonlySet<number>): Ticks {
   return { next: skip('next'), previous: skip('previous') }
 }
 
-function catchUp({ job }: LaneView, times: readonly number[], wallMs: number) {
+function catchUp(view: LaneView, times: readonly number[], wallMs: number) {
+  const { job } = view
   const ticks: Ticks = {
     next: (afterMs) => times.find((ms) => ms > afterMs),
     previous: (beforeMs) => times.findLast((ms) => ms < beforeMs),
@@ -104,6 +107,7 @@ function catchUp({ job }: LaneView, times: readonly number[], wallMs: number) {
   // The wait for jitter ends with the change, and has not made the ticks late.
   const nowMs = Math.max(times.at(-1) ?? 0, wallMs - (job.value.jitterMs ?? 0))
   const due = checkMissedTicks({ ...job, value: { ...job.value, jitterMs: 0 }, ticks }, 0, nowMs)
-  if (typeof due === 'number') return { toRun: [], missed: undefined }
-  return { toRun: times.filter((ms) => ms >= due.tickMs!), missed: due.dropped }
+  if (typeof due === 'number') return { toRun: [], missed: [] }
+  const missed = splitTicks(ticks, due.dropped, listBreaks(view))
+  return { toRun: times.filter((ms) => ms >= due.tickMs!), missed }
 }

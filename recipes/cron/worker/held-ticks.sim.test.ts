@@ -6,6 +6,7 @@ import {
   CronSimulation,
 } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { type CronJob, Inspector } from '../../index.js'
+import { toRowId } from '../store/rows.js'
 
 let sim: CronSimulation
 let admin: CronNode
@@ -61,4 +62,25 @@ test.each<[Partial<CronJob>, number[], string[]]>([
   await resume()
   await runTo(19)
   expect([listCalls(), await listRows()]).toEqual([calls, rows])
+})
+
+test.each([
+  ['late', 'pause'],
+  ['overlap', 'pause'],
+  ['overlap', 'change'],
+])('the %s ticks around a %s can be repaired', async (cause, event) => {
+  await put({ graceMs: 1_000 })
+  const node = sim.createNode('a', { work: 100_000 })
+  if (cause === 'overlap') await sim.settle(node.cron.start())
+  await runTo(35)
+  await (event === 'pause' ? pause() : put({ graceMs: 1_000, schedule: '*/20 * * * * *' }))
+  await runTo(45)
+  await resume()
+  await runTo(85)
+  await sim.settle(node.cron.start())
+  await runTo(86)
+  const rows = (await readRows()).filter((row) => row.cause === cause)
+  expect(rows).toHaveLength(2)
+  for (const row of rows)
+    expect((await sim.settle(inspector.rerun('work', toRowId(row)))).runs).toBe(row.count)
 })
