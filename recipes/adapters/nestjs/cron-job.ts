@@ -62,7 +62,8 @@ export function toSchedule(time: CronTime, given: CronOptions): [string, JobOpti
   }
   if (typeof time === 'string') return [time, options]
   const date = (time as { toJSDate?(): Date } | undefined)?.toJSDate?.() ?? (time as Date)
-  // Unlike a job with `runAtMs`, this one does not run if its time has passed at the start.
+  // Unlike a job with `runAtMs`, this one does not run if its time has passed at the start. A
+  // pause still only delays it.
   if (Number.isFinite(date?.getTime?.())) return [`@at ${date.toISOString()}`, options]
   throw invalidArgument(`The time must be a cron expression or a Date, not ${describeValue(time)}.`)
 }

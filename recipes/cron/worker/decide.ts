@@ -211,10 +211,10 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
 
 /** Whether a pause has held a tick for longer than `catchUp` allows. `overlap` asks for any wait. */
 function wasPausedTooLong({ job, pauses }: LaneView, { value }: OpenRun): boolean {
-  if (job.value.overlap !== undefined) return false
-  return pauses
-    .flatMap((pause) => (pause ? listPeriods(pause.value) : []))
-    .some(([fromMs, toMs]) => toMs - Math.max(fromMs, value.dueMs) > latenessMaxMs(job))
+  if (job.value.overlap !== undefined || outlastsPauses(job)) return false
+  return listEndedPauses(pauses).some(
+    ([fromMs, toMs]) => toMs - Math.max(fromMs, value.dueMs) > latenessMaxMs(job),
+  )
 }
 
 function isLateForEnd({ job }: LaneView, { value }: OpenRun, wallMs: number): boolean {
@@ -271,8 +271,9 @@ function findDueTicks(view: LaneView, fromMs: number, wallMs: number): MissedTic
   const periods = listDroppingPeriods(job.value, pauses)
   const ticks = job.value.runAtMs === undefined ? createDueTicks(view) : job.ticks
   const singleMs = isSingle(job.value) ? ticks.next(fromMs) : undefined
-  if (singleMs === undefined || !isDroppedByPause(view, singleMs, periods))
-    return checkMissedTicks({ ...job, ticks }, fromMs, wallMs)
+  if (singleMs === undefined) return checkMissedTicks({ ...job, ticks }, fromMs, wallMs)
+  if (!isDroppedByPause(view, singleMs, periods))
+    return checkMissedTicks({ ...extendWindow(job, pauses, singleMs), ticks }, fromMs, wallMs)
   // No later tick makes up for this one, so it is reported.
   return { tickMs: undefined, upToMs: singleMs, missed: 1, dropped: toDrop(singleMs, 'paused') }
 }
@@ -288,6 +289,28 @@ function limitWindow({ job, id, state }: LaneView): LaneView['job'] {
   return mayHaveLostCounter && catchUp === 'all'
     ? { ...job, value: { ...job.value, windowMs } }
     : job
+}
+
+/**
+ * Whether only downtime makes a tick late, and no pause. NestJS's `@Cron()` stores a `Date` in this
+ * form, which every release misses after a minute of downtime.
+ */
+function outlastsPauses({ value }: LaneView['job']): boolean {
+  return value.catchUp === 'all' && value.runAtMs === undefined && isSingle(value)
+}
+
+/** Lets the window of such a tick begin when the pauses that held it have ended. */
+function extendWindow(job: LaneView['job'], pauses: LaneView['pauses'], singleMs: number) {
+  const { windowMs } = job.value
+  if (windowMs === undefined || !outlastsPauses(job)) return job
+  const resumedMs = listEndedPauses(pauses)
+    .sort(([a], [b]) => a - b)
+    .reduce((ms, [fromMs, toMs]) => (fromMs < ms + windowMs ? Math.max(ms, toMs) : ms), singleMs)
+  return { ...job, value: { ...job.value, windowMs: windowMs + resumedMs - singleMs } }
+}
+
+function listEndedPauses(pauses: LaneView['pauses']): PausePeriod[] {
+  return pauses.flatMap((pause) => (pause ? listPeriods(pause.value) : []))
 }
 
 /** A single time that came due in a pause runs after it, unless it has been triggered since. */

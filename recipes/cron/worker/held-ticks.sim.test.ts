@@ -84,3 +84,19 @@ test.each([
   for (const row of rows)
     expect((await sim.settle(inspector.rerun('work', toRowId(row)))).runs).toBe(row.count)
 })
+
+test.each([
+  ['a pause', 0, [5]],
+  ['a pause and downtime', 3, []],
+  ['downtime', 0, []],
+])("after %s, a Date of NestJS's @Cron() is late since the resume", async (event, down, calls) => {
+  const schedule = `@at ${new Date(startMs + 5_000).toISOString()}`
+  await put({ schedule, catchUp: 'all', windowMs: 2_000 })
+  if (event !== 'downtime') await pause()
+  await runTo(10)
+  await resume()
+  await runTo(10.5 + down)
+  await sim.startNode('a', { work: 0 })
+  await runTo(15)
+  expect(listCalls()).toEqual(calls)
+})
