@@ -55,7 +55,6 @@ export {
   type Schedule,
   type ScheduleOptions,
 } from './cron/schedule/schedule.js'
-export type { CancelOptions } from './cron/store/cancel.js'
 export type { DroppedTicks } from './cron/store/dropped-ticks.js'
 export type {
   CatchUp,
@@ -72,6 +71,7 @@ export type {
   RunOutcome,
   RunRecord,
 } from './cron/store/records.js'
+export type { CancelOptions } from './cron/worker/cancel.js'
 export type { CronEvents, StartedRun } from './cron/worker/events.js'
 export type { JobHandler, RunContext } from './cron/worker/run-context.js'
 export {

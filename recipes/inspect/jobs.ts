@@ -23,6 +23,7 @@ import type { StoredRow } from '../cron/store/repairs.js'
 import { FAILURES, isRepairable, toRowId } from '../cron/store/rows.js'
 import { findStanding, listStandingReads, type Standing } from '../cron/store/standing.js'
 import { excludePeriods } from '../cron/store/ticks.js'
+import { countDueTicks } from '../cron/worker/due-ticks.js'
 import {
   Catalog,
   countRowsToRead,
@@ -343,7 +344,8 @@ export class JobReader {
       const [stored, newest, ...live] = records[i]!
       for (const kv of [found.kv, ...live.flatMap(({ kvs }) => kvs)]) index.put(kv)
       if (!index.jobs.has(found.job)) return []
-      const info = createJobInfo(index, found.job, nowMs)
+      const due = shownMs === undefined ? 0 : countDueTicks(index, found.job, nowMs)
+      const info = createJobInfo(index, found.job, nowMs, due)
       const job = index.jobs.get(found.job)!
       const standing = findStanding(toKeys(found.path), index, job, stored!.kvs, newest!.kvs)
       const missed = standing.missed && { missed: standing.missed }

@@ -53,7 +53,7 @@ export interface JobInfo {
     }
   }
   readonly running: readonly RunningRun[]
-  /** Number of waiting runs: buffered, triggered, or about to be retried. */
+  /** Number of waiting runs: due, buffered, triggered, or about to be retried. */
   readonly waiting: number
 }
 
@@ -63,14 +63,14 @@ export function findActivePause(index: LiveIndex, name: string): JobInfo['paused
   return pause && { paused: true, note: pause.note, by: pause.by, atMs: pause.atMs }
 }
 
-/** Describes a job that the index contains. */
-export function createJobInfo(index: LiveIndex, name: string, nowMs: number): JobInfo {
+/** Describes a job that the index contains. @param due its waiting ticks that have no record. */
+export function createJobInfo(index: LiveIndex, name: string, nowMs: number, due: number): JobInfo {
   const job = index.jobs.get(name)!
   const paused = findActivePause(index, name)
   const counters: Record<string, JobInfo['counters'][string]> = {}
   const running: RunningRun[] = []
   let lastMs = nowMs
-  let waiting = 0
+  let waiting = due
   for (const { id, state, markers, openRuns } of index.lanesOf(name)) {
     if (state !== undefined) {
       const { ticks, skipped, missed } = state.value

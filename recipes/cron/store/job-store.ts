@@ -21,6 +21,7 @@ import { assertSameJob } from './job-names.js'
 import { createJobRecord, EARLIER_MIN, trimSchedules } from './job-record.js'
 import { computeCountedUpToMs, hasOtherDelay } from './job-times.js'
 import type { CronKeys } from './keys.js'
+import type { LiveIndex } from './live-index.js'
 import { readCounters, readGroup, readJob } from './read-group.js'
 import { retryUnknownOutcome } from './requests.js'
 import { listUpcomingTicks } from './ticks.js'
@@ -156,7 +157,10 @@ export class JobStore {
   }
 
   /** Returns every job with its state, sorted by name. */
-  async list(options: RequestOptions): Promise<JobInfo[]> {
+  async list(
+    options: RequestOptions,
+    countDue: (index: LiveIndex, name: string, nowMs: number) => number,
+  ): Promise<JobInfo[]> {
     const { clock } = this.#client
     // A node that becomes a member between the two reads is in both.
     const { kvs } = await this.#client.kv.getAll(this.#keys.standbys, pickRequestOptions(options))
@@ -169,7 +173,7 @@ export class JobStore {
     // The names are in the order of their bytes already, so sorting them takes linear time.
     for (const name of [...index.jobs.keys()].sort()) {
       if (slices.count()) await slices.next()
-      infos.push(createJobInfo(index, name, nowMs))
+      infos.push(createJobInfo(index, name, nowMs, countDue(index, name, nowMs)))
     }
     return infos
   }

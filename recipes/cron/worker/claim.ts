@@ -66,7 +66,7 @@ export async function commitStep(
     try {
       const result = await client
         .txn()
-        .if(...createGuards(context, view, step))
+        .if(...createGuards(keys, view, step))
         .then(...nestOps(createStepOps(context, session, view, step, by)))
         .else(...reads)
         .commit()
@@ -89,7 +89,8 @@ export async function commitStep(
   return undefined
 }
 
-function createGuards({ keys }: ClaimContext, view: LaneView, step: Step): Compare[] {
+/** Returns the conditions that hold while the records of a step are unchanged. */
+export function createGuards(keys: CronKeys, view: LaneView, step: Step): Compare[] {
   const { job, id, state, pauses } = view
   const records: [string, StoredRecord<unknown> | undefined][] = [
     [keys.state(id), state],
@@ -136,7 +137,7 @@ function createStepOps(
 }
 
 /** Writes the counter, and the ticks that the step drops. */
-function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string): Op[] {
+export function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string): Op[] {
   const { ticks } = step.state
   const open = findOpenSeries(view.state?.value)
   const hasGap = (fromMs: number, toMs: number) =>

@@ -20,7 +20,7 @@ import { DEFAULTS, isSingle } from '../store/job.js'
 import { computeCountedUpToMs } from '../store/job-times.js'
 import { runName } from '../store/keys.js'
 import { isRepeatedAfterLoss } from '../store/lost-runs.js'
-import { listDroppingPeriods, listPeriods } from '../store/pause-record.js'
+import { createPauseRecord, listDroppingPeriods, listPeriods } from '../store/pause-record.js'
 import { listBreaks } from '../store/paused-ticks.js'
 import { hasPart, isOwed } from '../store/placement.js'
 import {
@@ -85,6 +85,39 @@ export function findNextDueMs(view: LaneView): number {
     waitingMs,
     tickMs === undefined ? FOREVER : computeStartMs(job.value, job.ticks, tickMs),
   )
+}
+
+/**
+ * Returns the step that handles all due ticks at once, as if the pauses ended now. Its `buffered` has
+ * the ticks that would run. Undefined if there is none.
+ */
+export function findDueStep(lane: LaneView, wallMs: number): Step | undefined {
+  const resume = { paused: false, note: '', by: '', atMs: wallMs }
+  const pauses = lane.pauses.map((one) =>
+    one?.value.paused ? { ...one, value: createPauseRecord(resume, one.value) } : one,
+  )
+  const view = { ...lane, pauses }
+  const step = findChangeStep(view, wallMs) ?? createStep(view, 'buffer')
+  const { job } = view
+  const { runsMax = FOREVER } = job.value
+  const isOver = view.isAbandoned || step.state.ticks >= runsMax
+  const due = isOver ? FOREVER : findDueTicks(view, step.state.lastMs, wallMs)
+  if (typeof due === 'number' || due.tickMs === undefined)
+    return step.buffered?.length ? step : undefined
+  const ticks = createDueTicks(view)
+  const times = [due.tickMs]
+  for (let ms = ticks.next(due.tickMs); ms !== undefined; ms = ticks.next(ms)) {
+    if (step.state.ticks + times.length >= runsMax) break
+    if (computeStartMs(job.value, ticks, ms) > wallMs) break
+    times.push(ms)
+  }
+  const counts = { ticks: step.state.ticks + times.length, missed: step.state.missed + due.missed }
+  return createStep(view, 'buffer', {
+    state: { ...step.state, ...counts, lastMs: times.at(-1)! },
+    buffered: [...(step.buffered ?? []), ...times.map((ms) => createTickRun(view, ms, wallMs))],
+    missed: step.missed + due.missed,
+    drops: [...step.drops, ...splitTicks(ticks, due.dropped, listBreaks(view))],
+  })
 }
 
 /** Handles the ticks that were due when the schedule changed. */

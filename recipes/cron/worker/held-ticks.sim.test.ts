@@ -100,3 +100,58 @@ test.each([
   await runTo(15)
   expect(listCalls()).toEqual(calls)
 })
+
+const cancel = async () => [
+  (await sim.settle(admin.cron.jobs()))[0]!.waiting,
+  await sim.settle(admin.cron.cancel('work')),
+]
+
+test('cancel stops a single time that has come due in a pause', async () => {
+  await sim.startNode('a', { work: 0 })
+  await sim.put(admin, { name: 'work', runAtMs: startMs + 2_000 })
+  await pause()
+  expect(await cancel()).toEqual([0, 0])
+  await runTo(3)
+  expect([await cancel(), await cancel()].flat()).toEqual([1, 1, 0, 0])
+  await resume()
+  await runTo(5)
+  expect([listCalls(), await listRows()]).toEqual([[], ['cancelled 2 x1']])
+})
+
+test('cancel stops the late ticks that wait for a run, and later ticks run', async () => {
+  await put({ catchUp: 'all' })
+  await runTo(45)
+  await sim.startNode('a', { work: 3_000 })
+  await runTo(46)
+  expect(await cancel()).toEqual([3, 4])
+  await runTo(51)
+  expect([listCalls(), await listRows()]).toEqual([[10, 50], ['cancelled 20 x3']])
+})
+
+test.each([1, 2])('cancel leaves the other due ticks of %d parts their rows', async (nodes) => {
+  await put({ catchUp: 'one', nodes })
+  await runTo(25)
+  await pause()
+  await runTo(35)
+  expect(await cancel()).toEqual([nodes, nodes])
+  await resume()
+  await sim.startNode('a', { work: 0 })
+  await runTo(39)
+  const rows = [...Array(nodes).fill('late 10 x1'), `cancelled 20 x${nodes}`, 'paused 30 x1']
+  expect([listCalls(), await listRows()]).toEqual([[], rows])
+})
+
+test('cancel stops a late tick that starts during the call', async () => {
+  await put({ catchUp: 'all' })
+  await runTo(35)
+  const isWrite = (txn: object) => 'compare' in txn && `${txn.compare}` !== ''
+  const held = admin.worker.injectFault('Txn', 'held', isWrite)
+  const cancelled = admin.cron.cancel('work')
+  const send = await sim.settle(held)
+  await sim.startNode('a', { work: 3_000 })
+  await runTo(36)
+  await sim.settle(send())
+  expect(await sim.settle(cancelled)).toBe(3)
+  await runTo(39)
+  expect([listCalls(), await listRows()]).toEqual([[10], ['cancelled 20 x2']])
+})

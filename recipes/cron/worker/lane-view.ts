@@ -5,6 +5,7 @@
 
 import type { LaneId } from '../store/keys.js'
 import { type IndexedJob, type LiveIndex, NO_RUNS } from '../store/live-index.js'
+import { isSharedLane } from '../store/placement.js'
 import type { LaneView } from './step.js'
 
 /** Returns the records of a lane. Later changes to the index do not affect them. */
@@ -31,4 +32,15 @@ export function createLaneView(
     isShared,
     wantsFirstRun,
   }
+}
+
+/** Returns the records of each lane that a job has or had, as if all its parts had a node. */
+export function listLaneViews(index: LiveIndex, job: IndexedJob): LaneView[] {
+  const { name } = job.value
+  const { lanes, eligible } = index.placement.assign(job.value)
+  const names = new Set([...lanes.keys(), ...index.lanesOf(name).map(({ id }) => id.lane)])
+  return [...names].map((lane) => {
+    const isShared = eligible.includes(lane) || isSharedLane(job.value, lane)
+    return createLaneView(index, job, { job: name, lane }, !lanes.has(lane), false, isShared)
+  })
 }

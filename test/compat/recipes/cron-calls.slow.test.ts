@@ -191,7 +191,8 @@ onBothServers((server) => {
     const { cron, read, readRevision } = await prepare('paused')
     const revision = await readRevision()
     await cron.backfill('j', TICK_MS - 24_000 * HOUR_MS, TICK_MS)
-    expect([(await read())!.waiting, await readRevision()]).toEqual([1_000, revision + 1])
+    // The tick from before the pause waits too.
+    expect([(await read())!.waiting, await readRevision()]).toEqual([1_001, revision + 1])
   })
 
   test('of two overlapping puts that would form a cycle, one is refused', async () => {

@@ -1,7 +1,8 @@
 /**
  * Cancels runs by marking their records. The node of an active run then aborts its handler, and a node
- * that finds the mark on a waiting run ends it (../worker/decide.ts). Runs that wait for their first
- * attempt are deleted instead and share one row, so that they do not fill the history.
+ * that finds the mark on a waiting run ends it (decide.ts). Runs that wait for their first
+ * attempt are deleted instead and share one row, so that they do not fill the history. The due
+ * ticks that have no record (due-ticks.ts) join that row, and their counter passes them.
  */
 
 import {
@@ -11,14 +12,17 @@ import {
   type RequestOptions,
   type TxnResult,
 } from '../../../client/index.js'
+import { randomId } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
-import { openRunCodec } from './codecs.js'
-import type { DroppedTicks } from './dropped-ticks.js'
-import { type CronKeys, runName } from './keys.js'
-import { readJob } from './read-group.js'
-import type { OpenRunRecord } from './records.js'
-import { retryUnknownOutcome } from './requests.js'
-import type { StoredRecord } from './stored-record.js'
+import { openRunCodec } from '../store/codecs.js'
+import type { DroppedTicks } from '../store/dropped-ticks.js'
+import { type CronKeys, runName, WHOLE_GROUP } from '../store/keys.js'
+import { listNodeRanges, readJob } from '../store/read-group.js'
+import type { OpenRunRecord } from '../store/records.js'
+import { retryUnknownOutcome } from '../store/requests.js'
+import type { StoredRecord } from '../store/stored-record.js'
+import { createCounterOps, createGuards } from './claim.js'
+import { listDueSteps } from './due-ticks.js'
 
 /** Options for `Cron.cancel`. */
 export interface CancelOptions extends RequestOptions {
@@ -44,8 +48,11 @@ export function cancelRuns(
   keys: CronKeys,
   name: string,
   { run, ...options }: CancelOptions,
-  isChosen = (open: OpenRunRecord) => run === undefined || isPartOf(open, run),
+  isOfKind?: (open: OpenRunRecord) => boolean,
 ): Promise<number> {
+  const isChosen = isOfKind ?? ((open) => run === undefined || isPartOf(open, run))
+  const isAll = isOfKind === undefined && run === undefined
+  const wallMs = client.clock.wall()
   // A repeated request must not cancel a run that was requested after the call.
   let chosen: Set<string> | undefined
   let rowKey: string | undefined
@@ -55,18 +62,35 @@ export function cancelRuns(
   let isRowStale = false
   return retryUnknownOutcome(client, options, async (request) => {
     for (let hasConflict = true; hasConflict;) {
-      const { job, index, revision } = await readJob(
-        client,
-        keys,
-        name,
-        request,
-        keys.openRunsOf(name),
-      )
+      const { job, index, revision } = await readRuns(client, keys, name, request)
       const all = index.lanesOf(name).flatMap(({ openRuns }) => [...openRuns.values()])
-      chosen ??= new Set(all.filter(({ value }) => isChosen(value)).map(({ key }) => key))
-      rowKey ??= `${keys.droppedPrefix(name)}${runName(client.clock.wall())}-cancelled-${revision}`
+      // A due tick goes by the key that it gets if a node claims it first.
+      const due = (isAll ? listDueSteps(index, name, wallMs) : []).map(({ runs, ...one }) => ({
+        ...one,
+        ticks: runs.map((value) => ({ key: keys.openRun(value, value.run), value })),
+      }))
+      const waiting = [...all, ...due.flatMap(({ ticks }) => ticks)]
+      chosen ??= new Set(waiting.filter(({ value }) => isChosen(value)).map(({ key }) => key))
+      rowKey ??= `${keys.droppedPrefix(name)}${runName(wallMs)}-cancelled-${revision}`
       const left = all.filter(({ key }) => chosen!.has(key))
-      for (const { key } of left) deleted.delete(key)
+      for (const { key } of waiting) deleted.delete(key)
+      const createRowOp = () => {
+        const row = job.value.historyMax === 0 ? undefined : toRow([...deleted.values()])
+        return row ? op.put(rowKey!, JSON.stringify(row)) : op.delete(rowKey!)
+      }
+      // These go first, or they would start when the active run ends.
+      const lanes = due.filter(({ ticks }) => ticks.some(({ key }) => chosen!.has(key)))
+      for (const { view, step, ticks } of lanes) {
+        for (const { key, value } of ticks) deleted.set(key, value.scheduledMs)
+        const ops = createCounterOps(keys, view, step, randomId(client.random).toString(16))
+        const { succeeded } = await client
+          .txn()
+          .if(...createGuards(keys, view, step))
+          .then(...nestOps(ops), createRowOp())
+          .commit(request)
+        if (!succeeded) for (const { key } of ticks) deleted.delete(key)
+      }
+      if (lanes.length > 0) continue
       // A caller that names one run finds it in the history under that name.
       const batch = left
         .filter(
@@ -76,15 +100,11 @@ export function cancelRuns(
       hasConflict = batch.length > 0 || isRowStale
       if (hasConflict) {
         for (const { key, value } of batch) deleted.set(key, value.scheduledMs)
-        const row = job.value.historyMax === 0 ? undefined : toRow([...deleted.values()])
         isRowStale = true
         const result = await client
           .txn()
           .if(compare(job.key).createRevision('=', job.createRevision))
-          .then(
-            ...nestOps(batch.map(createDeletion)),
-            row ? op.put(rowKey, JSON.stringify(row)) : op.delete(rowKey),
-          )
+          .then(...nestOps(batch.map(createDeletion)), createRowOp())
           .commit(request)
         // A run that has started meanwhile stays. The next pass corrects the row, and marks the run.
         const outcomes = listOutcomes(result)
@@ -104,6 +124,16 @@ export function cancelRuns(
     }
     return marked.size + deleted.size
   })
+}
+
+/** Reads what a job's due ticks and open runs depend on. The nodes matter only if it runs on all. */
+async function readRuns(client: Keyspace, keys: CronKeys, name: string, options: RequestOptions) {
+  const pauses = [keys.pause(name), keys.pause(WHOLE_GROUP)]
+  const ranges = [...keys.openRunsOf(name), ...keys.statesOf(name), ...pauses]
+  const read = await readJob(client, keys, name, options, ranges)
+  const { value } = read.job
+  if ([value, ...(value.times?.earlier ?? [])].every(({ nodes }) => nodes !== 'all')) return read
+  return readJob(client, keys, name, options, [...ranges, ...listNodeRanges(keys)])
 }
 
 function createDeletion({ key, modRevision }: StoredRecord<OpenRunRecord>) {
