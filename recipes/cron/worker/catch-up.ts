@@ -78,7 +78,11 @@ export function latenessMaxMs({ value }: IndexedJob): number {
 }
 
 /** Returns the newest tick after `fromMs` whose start time, including jitter, has passed. */
-function findNewestDueTick(job: IndexedJob, fromMs: number, wallMs: number): number | undefined {
+export function findNewestDueTick(
+  job: IndexedJob,
+  fromMs: number,
+  wallMs: number,
+): number | undefined {
   const { value, ticks } = job
   let tickMs = ticks.previous(wallMs + 1)
   // If this tick is still delayed by jitter, the newest one that can run is the one before it.

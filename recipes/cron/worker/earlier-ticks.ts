@@ -10,7 +10,7 @@ import { listDroppingPeriods } from '../store/pause-record.js'
 import { listBreaks, listPausedTicks } from '../store/paused-ticks.js'
 import { hasPart } from '../store/placement.js'
 import { createTicks, excludePeriods, hasTick, type Ticks } from '../store/ticks.js'
-import { checkMissedTicks } from './catch-up.js'
+import { checkMissedTicks, findNewestDueTick } from './catch-up.js'
 import type { LaneView } from './step.js'
 
 /** What becomes of the due ticks of earlier schedules. */
@@ -67,7 +67,10 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
   }
 }
 
-function createDueTicks({ job, pauses }: LaneView, schedule: EarlierSchedule): Ticks {
+function createDueTicks(
+  { job, pauses }: LaneView,
+  schedule: Omit<EarlierSchedule, 'revision'>,
+): Ticks {
   const earlier = { ...schedule, name: job.value.name }
   const periods = listDroppingPeriods(earlier, pauses)
   for (const pause of pauses)
@@ -100,14 +103,23 @@ function exclude(ticks: Ticks, times: ReadonlySet<number>): Ticks {
 
 function catchUp(view: LaneView, times: readonly number[], wallMs: number) {
   const { job } = view
+  const { sinceMs } = job.value
+  if (times.length === 0) return { toRun: [], missed: [] }
+  // The due ticks of the current schedule count too, so that the policy applies only once.
+  const later = createDueTicks(view, { ...job.value, untilMs: wallMs })
   const ticks: Ticks = {
-    next: (afterMs) => times.find((ms) => ms > afterMs),
-    previous: (beforeMs) => times.findLast((ms) => ms < beforeMs),
+    next: (afterMs) => times.find((ms) => ms > afterMs) ?? later.next(Math.max(afterMs, sinceMs)),
+    previous(beforeMs) {
+      const laterMs = later.previous(beforeMs)
+      return laterMs! > sinceMs ? laterMs : times.findLast((ms) => ms < beforeMs)
+    },
   }
   // The wait for jitter ends with the change, and has not made the ticks late.
-  const nowMs = Math.max(times.at(-1) ?? 0, wallMs - (job.value.jitterMs ?? 0))
+  const newestMs = findNewestDueTick({ ...job, ticks: later }, sinceMs, wallMs) ?? times.at(-1)!
+  const nowMs = Math.max(newestMs, wallMs - (job.value.jitterMs ?? 0))
   const due = checkMissedTicks({ ...job, value: { ...job.value, jitterMs: 0 }, ticks }, 0, nowMs)
   if (typeof due === 'number') return { toRun: [], missed: [] }
-  const missed = splitTicks(ticks, due.dropped, listBreaks(view))
+  const beforeMs = Math.min(due.tickMs ?? Number.POSITIVE_INFINITY, times.at(-1)! + 1)
+  const missed = splitTicks(ticks, summarizeTicks(ticks, 0, beforeMs, 'late'), listBreaks(view))
   return { toRun: times.filter((ms) => ms >= due.tickMs!), missed }
 }

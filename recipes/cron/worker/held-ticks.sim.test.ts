@@ -155,3 +155,18 @@ test('cancel stops a late tick that starts during the call', async () => {
   await runTo(39)
   expect([listCalls(), await listRows()]).toEqual([[10], ['cancelled 20 x2']])
 })
+
+test.each<[Partial<CronJob>, number[]]>([
+  [{ catchUp: 'one' }, [40]],
+  [{ catchUp: 'all', catchUpMax: 2 }, [35, 40]],
+  [{ catchUp: 'all', catchUpMax: 4 }, [20, 30, 35, 40]],
+])('%j applies once to the ticks of two schedules', async (job, calls) => {
+  await put(job)
+  await runTo(26)
+  await put({ ...job, schedule: '*/5 * * * * *' })
+  await runTo(41)
+  await sim.startNode('a', { work: 0 })
+  await runTo(44)
+  const missed = (await readRows()).reduce((sum, { count }) => sum + count, 0)
+  expect([listCalls(), missed]).toEqual([calls, 5 - calls.length])
+})
