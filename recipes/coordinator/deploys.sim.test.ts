@@ -53,6 +53,20 @@ test('a tick that is due when the schedule changes still runs, once', async () =
   expect(gaps.join('')).toMatch(/^2{2,}1+$/)
 })
 
+test('a change stores its due ticks at once, where a node of 0.7 finds them', async () => {
+  const old = await start(NEW)
+  await sim.settle(old.app.close())
+  await sim.run(4_000)
+  const { kv } = (await start(OLD)).worker.client
+  const { modRevision: revision } = (await sim.settle(kv.get(KEY)))!
+  const read = (folder: string) =>
+    sim.settle(kv.getAll({ prefix: KEY.replace('jobs/j', folder) }, { revision }))
+  expect((await read('open/')).count).toBeGreaterThanOrEqual(2)
+  expect((await read('history/j@dropped/')).kvs.at(-1)?.json()).toMatchObject({
+    cause: 'rescheduled',
+  })
+})
+
 test('a rolling deploy with a kill doubles and loses no tick', async () => {
   const fleet = [await start(OLD), await start(OLD), await start(OLD)]
   for (const [i, { app, worker }] of fleet.entries()) {

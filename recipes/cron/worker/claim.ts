@@ -113,10 +113,8 @@ function createStepOps(
   const { keys, node } = context
   const { id } = view
   if (step.kind === 'forget') return [op.delete(keys.state(id))]
-  const ops = createCounterOps(keys, view, step, by)
+  const ops = [...createCounterOps(keys, view, step, by), ...createBufferOps(keys, step)]
   for (const ending of step.ends) ops.push(...createEndedRunOps(context, view, ending))
-  for (const one of step.buffered ?? [])
-    ops.push(op.put(keys.openRun(id, one.run), openRunCodec.encode(one)))
   const { open } = step
   if (open === undefined) return ops
   const key = keys.openRun(id, open.run)
@@ -136,8 +134,19 @@ function createStepOps(
   ]
 }
 
-/** Writes the counter, and the ticks that the step drops. */
-export function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by: string): Op[] {
+/** Writes the ticks in `buffered`. */
+export function createBufferOps(keys: CronKeys, { buffered = [] }: Step): Op[] {
+  return buffered.map((one) => op.put(keys.openRun(one, one.run), openRunCodec.encode(one)))
+}
+
+/** Writes the counter, and the ticks that the step drops. All lanes share the rows of pauses. */
+export function createCounterOps(
+  keys: CronKeys,
+  view: LaneView,
+  step: Step,
+  by: string,
+  hasPausedRows = true,
+): Op[] {
   const { ticks } = step.state
   const open = findOpenSeries(view.state?.value)
   const hasGap = (fromMs: number, toMs: number) =>
@@ -158,7 +167,7 @@ export function createCounterOps(keys: CronKeys, view: LaneView, step: Step, by:
     ...(hasHistory ? series : []).map((one) =>
       op.put(keys.dropped(view.id, one), JSON.stringify(one)),
     ),
-    ...(hasHistory ? createPausedOps(keys, view, state.lastMs) : []),
+    ...(hasHistory && hasPausedRows ? createPausedOps(keys, view, state.lastMs) : []),
     ...(missed ? createStandingOps(keys, toMissed(view.id, missed)) : []),
   ]
 }

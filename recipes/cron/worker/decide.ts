@@ -121,7 +121,7 @@ export function findDueStep(lane: LaneView, wallMs: number): Step | undefined {
 }
 
 /** Handles the ticks that were due when the schedule changed. */
-function findChangeStep(view: LaneView, wallMs: number): Step | undefined {
+export function findChangeStep(view: LaneView, wallMs: number): Step | undefined {
   const earlier = findEarlierTicks(view, wallMs)
   if (earlier === undefined) return undefined
   const { runsMax = FOREVER, overlap = 'skip' } = view.job.value

@@ -17,14 +17,15 @@
  */
 
 import { createHash } from 'node:crypto'
-import { compare, op } from '../../../client/index.js'
+import { compare } from '../../../client/index.js'
 import { isOutcomeUnknown, isTransient } from '../../core/errors.js'
-import { jobCodec, serializeDeclaration } from '../store/codecs.js'
+import { serializeDeclaration } from '../store/codecs.js'
 import type { CronJob } from '../store/job.js'
 import { createJobRecord } from '../store/job-record.js'
 import { createRemoveOps } from '../store/job-store.js'
 import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import { readNodes } from '../store/read-group.js'
+import { changeJob } from './change-job.js'
 import type { ClaimContext } from './claim-context.js'
 import type { OwnJobs } from './own-jobs.js'
 
@@ -229,7 +230,7 @@ export class Declarations {
 
   /** @returns the delay before the next check, in milliseconds. */
   async #replace(
-    { client, keys, reports }: ClaimContext,
+    context: ClaimContext,
     own: Declaration,
     stored: IndexedJob | undefined,
     wallMs: number,
@@ -239,17 +240,11 @@ export class Declarations {
     const digests = before === undefined ? [] : [before.digest, ...before.replaced]
     const replaced = [...new Set(digests)].slice(0, REPLACED_MAX)
     const declaration = { digest, replaced, ...(own.call.undo && { atMs: wallMs }) }
-    const key = keys.job(job.name)
     own.isWriting = true
     try {
-      await client
-        .txn()
-        .if(compare(key).modRevision('=', stored?.modRevision ?? 0))
-        .then(
-          op.put(key, jobCodec.encode(createJobRecord({ ...job, declaration }, wallMs, stored))),
-        )
-        .commit()
-      // Either way the job has changed, and the index may have that already.
+      const record = createJobRecord({ ...job, declaration }, wallMs, stored)
+      await changeJob(context, stored, record, wallMs)
+      // Either way a record of the job has changed, and the index may have that already.
       return RECHECK_MS
     } catch (error) {
       // A later call may still succeed.
@@ -263,7 +258,7 @@ export class Declarations {
         return 0
       }
       own.isRefused = true
-      reports.reportRetry(error, FAILED_RETRY_MS)
+      context.reports.reportRetry(error, FAILED_RETRY_MS)
       return FAILED_RETRY_MS
     } finally {
       own.isWriting = false
