@@ -21,6 +21,8 @@ interface Run {
   /** Set if a pause has begun, or the schedule has changed, since the request. */
   isHeld?: boolean
   isOutdated?: boolean
+  /** The longest time for which one pause has held it. */
+  pausedMs?: number
 }
 
 const FOREVER = Number.POSITIVE_INFINITY
@@ -42,6 +44,7 @@ export class JobModel {
   changes = 0
   /** The single times that were stored after they had passed, and so came due again. */
   readonly revived = new Set<number>()
+  pausedAtMs = 0
   readonly #seen = new Set<Declaration>()
 
   constructor(
@@ -89,7 +92,7 @@ export class JobModel {
 
   setPause(cause: 'call' | 'failure'): void {
     if (cause === 'failure' && this.pause) return
-    this.pause ??= cause
+    if (!this.pause) [this.pause, this.pausedAtMs] = [cause, this.nowMs]
     for (const run of this.parts.flatMap((part) => part.open)) run.isHeld = true
   }
 
@@ -140,7 +143,9 @@ class PartModel {
   }
 
   advance(nowMs: number): void {
-    const { stored, pause } = this.job
+    const { stored, pause, pausedAtMs } = this.job
+    for (const run of pause ? this.#waiting : [])
+      run.pausedMs = Math.max(run.pausedMs ?? 0, nowMs - Math.max(pausedAtMs, run.dueMs))
     const ticks = listTicks(stored, this.job.nowMs, nowMs)
     if (!pause || isSingle(stored)) this.#due.push(...ticks)
     else this.#drop('paused', ticks.length)
@@ -176,6 +181,11 @@ class PartModel {
 
   /** Returns the number of cancelled runs. */
   cancel(): number {
+    if (this.#countUnrecorded() > 0) {
+      this.#settleEarlierTicks()
+      const due = this.#isOver() ? [] : this.#due.splice(0, this.#listDue().length)
+      for (const ms of this.#catchUp(due)) if (!this.#isOver()) this.#add('tick', ms)
+    }
     const all = this.open
     for (const run of this.#waiting) if (run.attempt === 1) this.#dropRun(run, 'cancelled')
     for (const run of all) run.isCancelled = true
@@ -201,7 +211,9 @@ class PartModel {
     const lost = this.#listLost()
     const times = lost.map((run) => (run.isCancelled ? 0 : run.scheduledMs))
     const rows = lost.map((run) => toText(run, run.isCancelled ? 'cancelled' : 'lost'))
-    const waiting = this.open.length - this.active.length - lost.length
+    const counts = this.hasNode || !this.job.instances.some(({ isUp }) => isUp)
+    const due = counts ? this.#countUnrecorded() : 0
+    const waiting = this.open.length - this.active.length - lost.length + due
     return {
       rows: [...this.#rows, ...rows],
       waiting,
@@ -211,15 +223,34 @@ class PartModel {
 
   /** Does all that the instances can do now. */
   settle(): void {
-    this.#drop('rescheduled', this.#skipped)
-    this.#skipped = 0
-    for (const ms of this.#catchUp(this.#earlier.splice(0)))
-      if (!this.#isOver()) this.#add('tick', ms, true)
+    this.#settleEarlierTicks()
     for (const run of this.#listLost())
       this.#record(this.#take(run), run.isCancelled ? 'cancelled' : 'lost')
     for (const run of this.#orphans.splice(0))
       this.#wait({ ...run, attempt: run.attempt + 1, losses: run.losses + 1 })
     while (this.#cancelRun() || this.#startWaitingRun() || this.#handleTick());
+  }
+
+  #settleEarlierTicks(): void {
+    this.#drop('rescheduled', this.#skipped)
+    this.#skipped = 0
+    for (const ms of this.#catchUp(this.#earlier.splice(0), this.#listDue()))
+      if (!this.#isOver()) this.#add('tick', ms, true)
+  }
+
+  #listDue(): number[] {
+    return this.#due.filter((ms) => ms + this.job.delayMs(this.job.stored, ms) <= this.job.nowMs)
+  }
+
+  #isTriggered(): boolean {
+    const triggersMs = this.open.map((run) => (run.cause === 'trigger' ? run.scheduledMs : 0))
+    return Math.max(this.#triggerMs, ...triggersMs) >= this.#dueInPauseMs
+  }
+
+  #countUnrecorded(): number {
+    const due = this.#isTriggered() ? [] : this.#listDue()
+    const left = Math.max(0, (this.job.stored.runsMax ?? FOREVER) - this.#ticksRun)
+    return Math.min(left, this.#selectTicks([...this.#earlier, ...due]).length)
   }
 
   #listLost(): Run[] {
@@ -255,7 +286,13 @@ class PartModel {
       if (pause && (!isRequested || (run.attempt > 1 && run.isHeld))) continue
       if (run.dueMs > nowMs || !(this.hasNode || run.isOwed || run.started)) continue
       const isGone = run.isOutdated && (isSingle(stored) || !this.#isTick(run.scheduledMs))
-      if (run.cause === 'tick' && !run.started && isGone) this.#dropRun(run, 'rescheduled')
+      const isNew = run.cause === 'tick' && !run.started
+      const hasEnded = nowMs >= stored.endMs! && this.#selectTicks([run.scheduledMs]).length === 0
+      if (isNew && isGone) this.#dropRun(run, 'rescheduled')
+      else if (isNew && !stored.overlap && run.pausedMs! > findLimitMs(stored))
+        this.#dropRun(run, 'paused')
+      else if (isNew && hasEnded && this.#isFree(run.overlap))
+        this.#catchUp([this.#take(run).scheduledMs])
       else if (this.#isFree(run.overlap)) this.#start(run)
       else if (run.overlap === 'skip' && !run.started) this.#dropRun(run, 'overlap')
       else continue
@@ -265,12 +302,11 @@ class PartModel {
   }
 
   #handleTick(): boolean {
-    const { stored, pause, nowMs } = this.job
-    const due = this.#due.filter((ms) => ms + this.job.delayMs(stored, ms) <= nowMs)
-    if (pause || !this.hasNode || this.#isOver() || due.length === 0) return false
-    const triggersMs = this.open.map((run) => (run.cause === 'trigger' ? run.scheduledMs : 0))
-    if (Math.max(this.#triggerMs, ...triggersMs) >= this.#dueInPauseMs)
-      return this.#drop('paused', this.#due.splice(0).length)
+    const { stored, pause } = this.job
+    const due = this.#listDue()
+    if (pause || !this.hasNode || this.#isOver() || this.#due.length === 0) return false
+    if (this.#isTriggered()) return this.#drop('paused', this.#due.splice(0).length)
+    if (due.length === 0) return false
     const { overlap, catchUp } = stored
     const [ms] = this.#selectTicks(due)
     // By default, only earlier ticks are in the way. A late tick waits for those that began after it was due.
@@ -299,20 +335,18 @@ class PartModel {
     return this.active.length === 0 || policy === 'allow' || policy === 'terminate-other'
   }
 
-  /** Returns the due ticks that still run. Ticks are an hour apart, and `graceMs` is ten minutes. */
+  /** Returns the due ticks that still run. Ticks are an hour apart. */
   #selectTicks(due: readonly number[]): number[] {
     const { stored, nowMs } = this.job
-    const { catchUp, catchUpMax = 100, windowMs, endMs = FOREVER } = stored
-    let limitMs = catchUp === 'all' || (!catchUp && isSingle(stored)) ? FOREVER : 24 * HOUR_MS
-    if (catchUp) limitMs = catchUp === 'skip' ? HOUR_MS / 6 : (windowMs ?? limitMs)
-    if (nowMs >= endMs) limitMs = 60_000
+    const { catchUp, catchUpMax = 100, endMs = FOREVER } = stored
+    const limitMs = nowMs >= endMs ? 60_000 : findLimitMs(stored)
     const inTime = due.filter((ms) => nowMs - ms - this.job.delayMs(stored, ms) <= limitMs)
     return inTime.slice(catchUp === 'all' ? -catchUpMax : -1)
   }
 
   /** The same, and records the other ticks as missed. */
-  #catchUp(due: readonly number[]): number[] {
-    const selected = this.#selectTicks(due)
+  #catchUp(due: readonly number[], later: readonly number[] = []): number[] {
+    const selected = this.#selectTicks([...due, ...later]).filter((ms) => due.includes(ms))
     const missed = due.slice(0, due.length - selected.length)
     this.#drop('late', missed.length)
     this.missedMs = Math.max(this.missedMs, ...missed)
@@ -384,6 +418,13 @@ export function listTicks(job: Declaration, fromMs: number, toMs: number): numbe
     if (ms >= startMs && ms < endMs && (schedule ? schedule.next(ms - 1) : when) === ms)
       ticks.push(ms)
   return ticks
+}
+
+/** Returns how late a tick may be. `graceMs` is ten minutes. */
+function findLimitMs({ catchUp, windowMs, ...job }: Declaration): number {
+  if (catchUp === 'skip') return HOUR_MS / 6
+  if (!catchUp) return isSingle(job) ? FOREVER : 24 * HOUR_MS
+  return windowMs ?? (catchUp === 'all' ? FOREVER : 24 * HOUR_MS)
 }
 
 const isSingle = ({ when }: Declaration) => typeof when === 'number'
