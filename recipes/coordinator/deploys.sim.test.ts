@@ -67,6 +67,20 @@ test('a change stores its due ticks at once, where a node of 0.7 finds them', as
   })
 })
 
+test.each([
+  [1, 2],
+  [2, 1],
+])('the first tick of a job runs after a deploy from %d to %d nodes', async (before, after) => {
+  const when = `@at ${new Date(sim.members.clock.wall() + 2_000).toISOString()}`
+  for (const nodes of [before, after]) {
+    const { app } = sim.createInstance(`i${nodes}`)
+    await sim.settle(app.schedule('j', when, () => ticks.push(nodes), { nodes }))
+    if (nodes === before) await sim.settle(app.close())
+    await sim.run(3_000)
+  }
+  expect(ticks).toEqual(Array(before).fill(after))
+})
+
 test('a rolling deploy with a kill doubles and loses no tick', async () => {
   const fleet = [await start(OLD), await start(OLD), await start(OLD)]
   for (const [i, { app, worker }] of fleet.entries()) {

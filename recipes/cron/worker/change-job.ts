@@ -10,13 +10,14 @@ import { jobCodec } from '../store/codecs.js'
 import type { JobRecord } from '../store/job.js'
 import { spellJob } from '../store/job-names.js'
 import { WHOLE_GROUP } from '../store/keys.js'
-import type { IndexedJob } from '../store/live-index.js'
+import type { IndexedJob, LiveIndex } from '../store/live-index.js'
 import { createTicks } from '../store/ticks.js'
 import { createBufferOps, createCounterOps } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
 import { findChangeStep } from './decide.js'
 import { observeStep } from './job-telemetry.js'
-import { listLaneViews } from './lane-view.js'
+import { createLaneView, listLaneViews } from './lane-view.js'
+import type { LaneView } from './step.js'
 
 /** Upper bound on the due ticks that a change stores. Later steps handle the further lanes. */
 const TICKS_MAX = 1_000
@@ -35,9 +36,11 @@ export async function changeJob(
   const key = keys.job(name)
   const revisions = index.lanesOf(name).map(({ state }) => state?.modRevision ?? 0)
   const modRevision = Math.max(stored?.modRevision ?? 0, ...revisions) + 1
-  const next = stored && { ...stored, value, modRevision, ticks: createTicks(value) }
+  const views = stored
+    ? listViews(index, stored, { ...stored, value, modRevision, ticks: createTicks(value) })
+    : []
   let ticks = 0
-  const steps = (next ? listLaneViews(index, next) : []).slice(0, LANES_MAX).flatMap((view) => {
+  const steps = views.slice(0, LANES_MAX).flatMap((view) => {
     const step = findChangeStep(view, wallMs)
     ticks += step?.buffered?.length ?? 0
     return step && ticks <= TICKS_MAX ? [{ view, step }] : []
@@ -66,4 +69,16 @@ export async function changeJob(
     reports.reportStep({ ...view.id, job: spellJob(value) }, step)
     observeStep(context, value, step)
   }
+}
+
+/** Lists the lanes after a change. Only now is it certain that a job without counters has never run. */
+function listViews(index: LiveIndex, stored: IndexedJob, next: IndexedJob): LaneView[] {
+  const { name, nodes, times, sinceMs } = stored.value
+  if (nodes === 'all' || times?.earlier || index.lanesOf(name).some(({ state }) => state))
+    return listLaneViews(index, next)
+  const value = { lastMs: sinceMs, ticks: 0, skipped: 0, missed: 0, hasStarted: false, by: '' }
+  return listLaneViews(index, stored).map(({ id }) => ({
+    ...createLaneView(index, next, id, false),
+    state: { ...stored, value },
+  }))
 }
