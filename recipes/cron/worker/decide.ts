@@ -381,7 +381,9 @@ function createTickRun(view: LaneView, tickMs: number, wallMs: number): OpenRunR
   const name = runName(tickMs)
   // After a schedule change, a time that has already been handled can become a tick again. Its run
   // needs another name.
-  const isAgain = state !== undefined && state.value.lastMs >= tickMs
+  const { runAtMs, times } = job.value
+  const isRevived = times?.earlier !== undefined && runAtMs! < times.atMs
+  const isAgain = state !== undefined && (isRevived || state.value.lastMs >= tickMs)
   const isTaken = isAgain || markers.has(name) || openRuns.some(({ value }) => value.run === name)
   return {
     job: id.job,

@@ -44,6 +44,18 @@ test.each<[string, Partial<Settings>, Plan['steps']]>([
     ],
   ],
   [
+    'a time that runs again after a skipped tick keeps its first row',
+    { version: { when: '0 * * * *' } },
+    [
+      { kind: 'change', count: 1, version: { when: 1 } },
+      { kind: 'deploy', count: 1, version: { when: '0 * * * *' } },
+      { kind: 'nextHour', count: 1 },
+      { kind: 'downtime', count: 1 },
+      { kind: 'deploy', count: 1, version: 1 },
+      { kind: 'succeed', count: 1 },
+    ],
+  ],
+  [
     'runs start at once after the clocks of two instances have jumped together',
     { nodes: 2, form: 'put' },
     [
