@@ -160,9 +160,13 @@ export class WorkerIds {
     const { client } = this.#sessionRunner
     return runRequests(client, { label: this.#label }, options, (outer) => {
       const acquire = async () => {
-        const worker = await this.#runWithSession({ signal: outer.signal }, (session, waiting) =>
+        const acquiring = this.#runWithSession({ signal: outer.signal }, (session, waiting) =>
           this.#acquireId(session, waiting, false),
         )
+        const worker = await outer.race(acquiring, 0).catch((error) => {
+          acquiring.then((late) => late?.discard()).catch(() => {})
+          throw error
+        })
         noteResponse(client)
         return worker
       }

@@ -422,20 +422,25 @@ export class Session implements AsyncDisposable {
     if (this.#lost?.reason === 'orphaned' || this.client.closed) return
     const { clock } = this.client
     const untilMs = clock.now() + CLOSE_TIMEOUT_MS
-    const shouldStop = () => clock.now() >= untilMs
+    const timeUp = new AbortController()
+    const shouldStop = () => timeUp.signal.aborted || clock.now() >= untilMs
     const limit = () => ({ timeoutMs: Math.max(1, untilMs - clock.now()) })
     const needsNotice = this.#mayBeResumed && (this.#hasUsedLocks || this.isResumed)
     let isRevoked = false
+    const revoke = async () => {
+      if (needsNotice) await grantNotice(this.client, this, limit())
+      await this.client.lease.revoke(this.id, limit())
+      isRevoked = true
+    }
+    const timer = clock.after(CLOSE_TIMEOUT_MS, () => timeUp.abort())
     try {
-      await retryUntilSettled(this.client, shouldStop, async () => {
-        if (needsNotice) await grantNotice(this.client, this, limit())
-        await this.client.lease.revoke(this.id, limit())
-        isRevoked = true
-      })
+      await retryUntilSettled(this.client, shouldStop, revoke, timeUp.signal)
       if (!isRevoked) return abandonLease(this.client, this.id, clock.now())
     } catch (error) {
       const { code } = error as ConclaveError
       if (code !== 'lease-not-found' && code !== 'closed') throw withOutcomeUnknown(error)
+    } finally {
+      timer.cancel()
     }
     if (needsNotice) await revokeNotice(this.client, this.id, limit())
   }
