@@ -33,6 +33,9 @@ const LEAVE_A_TRACE = [
 /** Keys that recipes write for themselves, in the background or to prepare a call. */
 const BOOKKEEPING = /\/(@\w+|members|control|history|states|worker)\/|\/(tail|limit|next|latch)$/
 
+/** An item whose claim came too late for its caller is ready again, with all its attempts. */
+const RETURNED_ITEM = /\/at\/\S+ \d+ \/v2\/ready\/|\/v2\/ready\/.*"attempts":0,/
+
 /** The limit of a call in front, in milliseconds. */
 const LONG_MS = 20_000
 const SLOW_CALLBACK_MS = 5_000
@@ -158,9 +161,11 @@ function listEffects(before: Snapshot, after: Snapshot): string[] {
 function findLateEffect({ row, name, calls }: Group, effects: string[]): string | undefined {
   if (row.effect === 'reads' || LEAVE_A_TRACE.some((rows) => rows.test(row.name))) return undefined
   const refused = calls.filter(({ error }) => error && !error.outcomeUnknown)
+  const isClaim = /^Queue\.(claim|receive)$/.test(row.method)
+  const lasting = effects.filter((one) => !(isClaim && RETURNED_ITEM.test(one)))
   for (const { marker, isCallbackLate, error } of refused) {
     if (isCallbackLate) return `its callback ran after ${error!.code}`
-    const effect = effects.find((one) =>
+    const effect = lasting.find((one) =>
       one.includes(refused.length === calls.length ? name : marker),
     )
     if (effect !== undefined) return `it failed with ${error!.code}, but there is the ${effect}`
