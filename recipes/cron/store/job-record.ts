@@ -2,7 +2,7 @@
 
 import { isSameRecord } from './codecs.js'
 import type { CronJob, EarlierSchedule, JobRecord } from './job.js'
-import { computeRunAtMs, hasSameDueTicks } from './job-times.js'
+import { computeRunAtMs, computeSinceMs, hasSameDueTicks } from './job-times.js'
 import type { LaneState } from './records.js'
 import type { StoredRecord } from './stored-record.js'
 import { createTicks } from './ticks.js'
@@ -33,8 +33,7 @@ export function createJobRecord(
   const runAtMs = computeRunAtMs(job, wallMs, before)
   const record = { ...rest, ...(runAtMs !== undefined && { runAtMs }) }
   if (before === undefined || !hasSameDueTicks(before, record, wallMs)) {
-    // If `runAtMs` has passed, the job is due immediately.
-    const sinceMs = Math.min(wallMs, runAtMs === undefined ? wallMs : runAtMs - 1)
+    const sinceMs = computeSinceMs(record, wallMs, before)
     const delay = runInMs !== undefined && { isDelay: true as const, delayMs: runInMs }
     const earlier = stored ? listEarlierSchedules(stored, wallMs) : []
     const times = { atMs: wallMs, ...delay, ...(earlier.length > 0 && { earlier }) }

@@ -10,7 +10,7 @@
 import type { CronJob, EarlierSchedule, JobRecord } from './job.js'
 import type { LaneState } from './records.js'
 import type { StoredRecord } from './stored-record.js'
-import { createTicks } from './ticks.js'
+import { createTicks, hasTick } from './ticks.js'
 
 /**
  * If the last handled tick is later than the schedule change by more than this many milliseconds,
@@ -46,13 +46,8 @@ export function hasSameDueTicks(
   next: Omit<JobRecord, 'sinceMs'>,
   wallMs: number,
 ): boolean {
-  if (
-    serializeSchedule(before) !== serializeSchedule(next) ||
-    serializeLanes(before) !== serializeLanes(next)
-  )
-    return false
-  // The single tick of a job with `runAtMs` stays due until it has run, regardless of the bounds.
-  if (next.runAtMs !== undefined) return true
+  if (!hasSameSchedule(before, next)) return false
+  if (next.runAtMs !== undefined) return hasSingleTick(before) === hasSingleTick(next)
   // A single tick can be older than the put that made it due.
   const starts = (before.times?.earlier ?? []).map(({ sinceMs, runAtMs = sinceMs + 1 }) =>
     Math.min(sinceMs, runAtMs - 1),
@@ -62,6 +57,15 @@ export function hasSameDueTicks(
     serializePastTicks(before, sinceMs, wallMs) ===
     serializePastTicks({ ...next, sinceMs }, sinceMs, wallMs)
   return isSamePast && before.runsMax === next.runsMax
+}
+
+/** Returns the time after which the ticks of a new schedule are due. */
+export function computeSinceMs(next: CronJob, wallMs: number, before?: JobRecord): number {
+  if (next.runAtMs === undefined) return wallMs
+  // If `runAtMs` has passed, the job is due immediately.
+  if (!before || !hasSameSchedule(before, next)) return Math.min(wallMs, next.runAtMs - 1)
+  // Only the bounds have changed, which must not make a time due for a second time.
+  return hasSingleTick(next) ? before.sinceMs : wallMs
 }
 
 /**
@@ -110,6 +114,16 @@ export function listUnhandledSchedules(
   if (!isOlderThanSchedule(state, job)) return []
   const own = earlier.findLastIndex(({ revision }) => revision <= state.modRevision)
   return earlier.slice(Math.max(0, own))
+}
+
+/** Whether two jobs have the same ticks and lanes, apart from their bounds. */
+function hasSameSchedule(a: CronJob, b: CronJob): boolean {
+  return serializeSchedule(a) === serializeSchedule(b) && serializeLanes(a) === serializeLanes(b)
+}
+
+/** Whether the bounds of a job include its `runAtMs`. */
+function hasSingleTick(job: CronJob): boolean {
+  return hasTick(createTicks(job), job.runAtMs!)
 }
 
 /** Returns the fields that determine a job's ticks as text, for comparison. */

@@ -170,3 +170,25 @@ test.each<[Partial<CronJob>, number[]]>([
   const missed = (await readRows()).reduce((sum, { count }) => sum + count, 0)
   expect([listCalls(), missed]).toEqual([calls, 5 - calls.length])
 })
+
+test.each(['startMs', 'endMs'] as const)('a due time that %s excludes gets a row', async (key) => {
+  const job = { name: 'work', runAtMs: startMs + 2_000 }
+  await sim.put(admin, job)
+  await runTo(5)
+  await sim.put(admin, { ...job, [key]: startMs + (key === 'endMs' ? 1_000 : 3_000) })
+  await sim.startNode('a', { work: 0 })
+  await runTo(8)
+  expect([listCalls(), await listRows()]).toEqual([[], ['rescheduled 2 x1']])
+})
+
+test('a time runs once, however often the bounds exclude and include it', async () => {
+  const job = { name: 'work', runAtMs: startMs + 2_000 }
+  await sim.startNode('a', { work: 0 })
+  for (const seconds of [4, 8, 12]) {
+    await sim.put(admin, { ...job, endMs: startMs + 1_000 })
+    await runTo(seconds)
+    await sim.put(admin, job)
+    await runTo(seconds + 2)
+  }
+  expect([listCalls(), await listRows()]).toEqual([[2], []])
+})
