@@ -56,7 +56,7 @@ function listEarlierSchedules(
   if (earlier.length === 0 && !(createTicks(value).next(sinceMs)! <= untilMs)) return []
   const ticks = { schedule, timeZone, dst, runAtMs, startMs, endMs, runsMax, nodes, sinceMs }
   // The node that has stored a declaration has then handled the schedules before it.
-  return [...earlier, { ...ticks, revision, untilMs }].slice(
+  return [...earlier, { ...ticks, windowMs: value.windowMs, revision, untilMs }].slice(
     value.declaration ? -EARLIER_MIN : -EARLIER_MAX,
   )
 }

@@ -15,6 +15,7 @@ import { explainNoRoom, markBacklog } from '../../core/no-room.js'
 import { Slices } from '../../core/slices.js'
 import { checkJobZone } from './check-job.js'
 import { isSameRecord, jobCodec } from './codecs.js'
+import { putFirstCounters } from './first-counters.js'
 import type { CronJob } from './job.js'
 import { createJobInfo, type JobInfo } from './job-info.js'
 import { assertSameJob } from './job-names.js'
@@ -94,6 +95,7 @@ export class JobStore {
         const isSame = stored !== undefined && isSameRecord(record, stored.value)
         if (!isSame && record.times?.earlier?.[EARLIER_MIN])
           record = trimSchedules(record, await readCounters(client, this.#keys, job.name, request))
+        if (stored) await putFirstCounters(client, this.#keys, stored, record, request)
         const keepsTime = record.runAtMs !== undefined && record.runAtMs === stored?.value.runAtMs
         const tick = keepsTime ? await this.#readSingleTick(job.name, request) : undefined
         if (keepsTime && tick?.modRevision !== modRevision) continue

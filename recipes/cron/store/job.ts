@@ -225,6 +225,7 @@ export interface EarlierSchedule
     | 'endMs'
     | 'runsMax'
     | 'nodes'
+    | 'windowMs'
     | 'sinceMs'
   > {
   /** Revision of the put that set it. */

@@ -106,6 +106,11 @@ export function isSharedLane(job: JobRecord, lane: string): boolean {
   return [job, ...(job.times?.earlier ?? [])].some((one) => hasPart(one, lane))
 }
 
+/** Lists the lanes of a job with a fixed number of parts. */
+export function listParts(job: JobRecord): string[] {
+  return assignLanes(job, []).map(([lane]) => lane)
+}
+
 /** Whether a lane is one of a fixed number of parts, and so belongs to no particular node. */
 export function hasPart({ nodes = 1 }: Pick<JobRecord, 'nodes'>, lane: string): boolean {
   if (nodes === 1 || lane === '') return nodes === 1 && lane === ''

@@ -7,6 +7,7 @@ import { compare, op } from '../../../client/index.js'
 import { randomId } from '../../../client/internal.js'
 import { nestOps } from '../../core/commits/nest-ops.js'
 import { jobCodec } from '../store/codecs.js'
+import { createFirstCounter } from '../store/first-counters.js'
 import type { JobRecord } from '../store/job.js'
 import { spellJob } from '../store/job-names.js'
 import { WHOLE_GROUP } from '../store/keys.js'
@@ -71,12 +72,11 @@ export async function changeJob(
   }
 }
 
-/** Lists the lanes after a change. Only now is it certain that a job without counters has never run. */
+/** Lists the lanes after a change. A job that has never run keeps the parts that it had. */
 function listViews(index: LiveIndex, stored: IndexedJob, next: IndexedJob): LaneView[] {
-  const { name, nodes, times, sinceMs } = stored.value
-  if (nodes === 'all' || times?.earlier || index.lanesOf(name).some(({ state }) => state))
+  const value = createFirstCounter(stored.value)
+  if (value === undefined || index.lanesOf(stored.value.name).some(({ state }) => state))
     return listLaneViews(index, next)
-  const value = { lastMs: sinceMs, ticks: 0, skipped: 0, missed: 0, hasStarted: false, by: '' }
   return listLaneViews(index, stored).map(({ id }) => ({
     ...createLaneView(index, next, id, false),
     state: { ...stored, value },

@@ -123,7 +123,7 @@ export function findDueStep(lane: LaneView, wallMs: number): Step | undefined {
 /** Handles the ticks that were due when the schedule changed. */
 export function findChangeStep(view: LaneView, wallMs: number): Step | undefined {
   const earlier = findEarlierTicks(view, wallMs)
-  if (earlier === undefined) return undefined
+  if (earlier === undefined || needsWindow(view, wallMs)) return undefined
   const { runsMax = FOREVER, overlap = 'skip' } = view.job.value
   const counter = createCounter(view)
   const buffered = earlier.toRun.slice(0, Math.max(0, runsMax - counter.ticks)).map((ms) => ({
@@ -322,6 +322,12 @@ function limitWindow({ job, id, state }: LaneView): LaneView['job'] {
   return mayHaveLostCounter && catchUp === 'all'
     ? { ...job, value: { ...job.value, windowMs } }
     : job
+}
+
+/** Whether {@link limitWindow} holds back ticks, which a new counter would let run again. */
+function needsWindow(view: LaneView, wallMs: number): boolean {
+  const windowMs = latenessMaxMs(limitWindow(view))
+  return windowMs < latenessMaxMs(view.job) && view.job.value.sinceMs < wallMs - windowMs
 }
 
 /**

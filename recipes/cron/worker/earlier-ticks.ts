@@ -4,7 +4,7 @@
  */
 
 import { type DroppedTicks, splitTicks, summarizeTicks } from '../store/dropped-ticks.js'
-import { type EarlierSchedule, isSingle } from '../store/job.js'
+import { DEFAULTS, type EarlierSchedule, isSingle } from '../store/job.js'
 import { listUnhandledSchedules } from '../store/job-times.js'
 import { listDroppingPeriods } from '../store/pause-record.js'
 import { listBreaks, listPausedTicks } from '../store/paused-ticks.js'
@@ -33,11 +33,13 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
   if (earlier.length === 0) return undefined
   const schedules = earlier.map((one) => createTicks({ ...one, name: job.value.name }))
   const shared = new Set<number>()
+  // A part without a node or a run waits for one, since 0.7 would delete its new counter again.
+  const isInUse = !view.isAbandoned || view.openRuns.length > 0
   const skipped = earlier.flatMap((one, i) => {
-    // An unused lane loses its counter, and then nothing shows which of its ticks have run.
+    // A removed lane loses its counter, and then nothing shows which of its ticks have run.
     const isOwn = state
       ? hasPart(one, lane) || (one.nodes === 'all' && lane !== '')
-      : lane === '' && earlier.slice(i).every((later) => hasPart(later, lane))
+      : isInUse && earlier.slice(i).every((later) => hasPart(later, lane))
     if (!isOwn || (state?.value.ticks ?? 0) >= one.runsMax!) return []
     const isCounted = state && (one.revision <= state.modRevision || one.runAtMs === undefined)
     const afterMs = Math.max(one.sinceMs, isCounted ? state.value.lastMs : 0)
@@ -65,6 +67,16 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
     ),
     skipped,
   }
+}
+
+/**
+ * Returns the time from which a lane's unhandled ticks have certainly not run. 0.7 deletes the counter
+ * of a part without a node `windowMs` after its last tick.
+ */
+function findCertainMs({ job, id, state }: LaneView, wallMs: number): number {
+  if (state !== undefined || id.lane === '') return Number.NEGATIVE_INFINITY
+  const schedules = [...listUnhandledSchedules(job, state), job.value]
+  return wallMs - Math.min(...schedules.map(({ windowMs = DEFAULTS.windowMs }) => windowMs))
 }
 
 function createDueTicks(
@@ -119,7 +131,8 @@ function catchUp(view: LaneView, times: readonly number[], wallMs: number) {
   const nowMs = Math.max(newestMs, wallMs - (job.value.jitterMs ?? 0))
   const due = checkMissedTicks({ ...job, value: { ...job.value, jitterMs: 0 }, ticks }, 0, nowMs)
   if (typeof due === 'number') return { toRun: [], missed: [] }
-  const beforeMs = Math.min(due.tickMs ?? Number.POSITIVE_INFINITY, times.at(-1)! + 1)
+  const firstMs = Math.max(due.tickMs ?? Number.POSITIVE_INFINITY, findCertainMs(view, wallMs))
+  const beforeMs = Math.min(firstMs, times.at(-1)! + 1)
   const missed = splitTicks(ticks, summarizeTicks(ticks, 0, beforeMs, 'late'), listBreaks(view))
-  return { toRun: times.filter((ms) => ms >= due.tickMs!), missed }
+  return { toRun: times.filter((ms) => ms >= firstMs), missed }
 }

@@ -6,7 +6,7 @@ import {
   CronSimulation,
 } from '../../../test/support/simulated-cluster/cron-simulation.js'
 import { readFindingLines, readFindings } from '../../../test/support/simulated-cluster/findings.js'
-import type { CronJob, CronOptions } from '../../index.js'
+import { type CronJob, type CronOptions, Inspector } from '../../index.js'
 
 let sim: CronSimulation
 let operator: CronNode
@@ -175,4 +175,66 @@ test('a tick for all nodes that waits for its jitter runs on each, after a chang
   await sim.run(4_000)
   const calls = sim.calls.slice(before).map(({ lane, node }) => `${lane} on ${node}`)
   expect(calls.sort()).toEqual(['n0 on n0', 'n1 on n1'])
+})
+
+describe('a part without a counter', () => {
+  const job = { name: 'work', schedule: '*/10 * * * * *', nodes: 2, tags: { role: 'sync' } }
+  let dueMs: number
+
+  /** Lets a tick come due on a number of nodes, and stops them. */
+  async function tick(count: number, options: Partial<CronJob>) {
+    await sim.run(10_500 - (sim.wallMs % 10_000))
+    dueMs = sim.wallMs + 9_500
+    const findNode = await start(count, { ...job, ...options })
+    await sim.run(14_000)
+    for (let i = 0; i < count; i++) await sim.settle(findNode(String(i)).cron.close())
+  }
+
+  /** Returns the parts that have run the tick, and the rows of the others. */
+  async function change(options: Partial<CronJob>) {
+    await sim.put(operator, { ...job, ...options })
+    for (const name of ['m0', 'm1']) await sim.startNode(name, { work: 0 }, { tags: job.tags })
+    await sim.run(4_000)
+    const calls = sim.calls.filter(({ scheduledMs }) => scheduledMs === dueMs)
+    const { dropped } = await sim.settle(new Inspector(operator.worker.client).runs('work'))
+    const rows = dropped.map(({ lane, cause }) => `${lane} ${cause}`)
+    return [...calls.map(({ lane }) => lane), ...rows].sort()
+  }
+
+  test.each<[number, Partial<CronJob>, Partial<CronJob>, string[]]>([
+    [0, {}, { schedule: '*/2 * * * * *' }, ['0', '1']],
+    [0, {}, { schedule: '@manually' }, ['0 rescheduled', '1 rescheduled']],
+    [0, {}, { nodes: 1 }, ['0', '1']],
+    [0, { nodes: 1 }, {}, ['']],
+    [1, {}, { schedule: '*/2 * * * * *' }, ['0', '1']],
+    [1, {}, { schedule: '@manually' }, ['0', '1 rescheduled']],
+  ])('handles its tick after %d nodes and a put from %j to %j', async (count, from, to, parts) => {
+    await tick(count, from)
+    expect(await change(to)).toEqual(parts)
+  })
+
+  test('does not repeat a tick if 0.7 has deleted the counter after windowMs', async () => {
+    await tick(2, { windowMs: 2_000 })
+    const deleted = operator.worker.client.kv.delete('cron/g/states/work@1')
+    expect(await sim.settle(deleted)).toBeTruthy()
+    expect(await change({ schedule: '*/2 * * * * *' })).toEqual(['0', '1', '1 late'])
+  })
+
+  test('does not repeat the ticks since a change, once catchUp has no window', async () => {
+    await tick(0, {})
+    const daily = { ...job, schedule: '@daily', catchUp: 'all' } as const
+    const skipDays = async (days: number) => {
+      for (const { clock } of sim.workers) clock.stepWall(days * 86_400_000)
+      await sim.run(12_000)
+    }
+    await change({ ...daily, windowMs: 86_400_000 })
+    await skipDays(1)
+    await sim.settle(operator.cron.pause({ job: 'work' }))
+    await skipDays(2)
+    await sim.put(operator, daily)
+    await sim.settle(operator.worker.client.kv.delete('cron/g/states/work@1'))
+    await sim.settle(operator.cron.resume({ job: 'work' }))
+    await sim.run(4_000)
+    expect(sim.calls.map(({ lane }) => lane).sort()).toEqual(['0', '1'])
+  })
 })
