@@ -25,6 +25,9 @@ interface Run {
   pausedMs?: number
 }
 
+/** A run that has ended with an outcome, or a tick or run that was dropped for a cause. */
+export type Row = Partial<Run> & { scheduledMs: number; outcome: string; isDropped?: boolean }
+
 const FOREVER = Number.POSITIVE_INFINITY
 
 /** An instance that is registered or cut off. */
@@ -41,10 +44,11 @@ export class JobModel {
   readonly parts: PartModel[]
   pause: 'call' | 'failure' | undefined
   stored: Declaration = { when: '@manually', data: -1 }
-  changes = 0
   /** The single times that were stored after they had passed, and so came due again. */
   readonly revived = new Set<number>()
   pausedAtMs = 0
+  /** Whether the bounds have excluded the single time after it had passed, which is final. */
+  isSpent = false
   readonly #seen = new Set<Declaration>()
 
   constructor(
@@ -84,9 +88,11 @@ export class JobModel {
     if (next === before) return
     this.#seen.add(next)
     this.stored = next
-    this.changes++
     if (typeof next.when === 'number' && next.when <= this.nowMs) this.revived.add(next.when)
     for (const one of this.instances) one.lags = by?.byReschedule === true && one !== by
+    const isSame = next.when === before.when
+    if (isSame && hasSingleTick(next) === hasSingleTick(before)) return
+    this.isSpent = isSame && (this.isSpent || hasSingleTick(before, this.nowMs))
     for (const part of this.parts) part.change(before)
   }
 
@@ -109,32 +115,24 @@ export class JobModel {
   }
 }
 
-/** The ticks and runs of one of the job's `nodes`. Times of 0 stand for none. */
+/** The ticks and runs of one of the job's `nodes`. */
 class PartModel {
   hasNode = false
   /** Each call of the handler. */
   readonly calls: string[] = []
   active: Run[] = []
-  /** The finished runs, and the cause of each tick that was dropped. */
-  readonly #rows: string[] = []
-  readonly dropped: string[] = []
-  /** The scheduled times of the failure and the missed tick that stand, and of the latest success. */
-  successMs = 0
-  #failureMs = 0
-  missedMs = 0
+  /** The whole history, in the order in which it was written. */
+  readonly #rows: Row[] = []
   #waiting: Run[] = []
   /** The runs whose instance was killed. */
   #orphans: Run[] = []
   /** The ticks that no instance has handled, and those of them that an earlier schedule has made due. */
   #due: number[] = []
   #earlier: number[] = []
-  #skipped = 0
+  #skipped: number[] = []
   #ticksRun = 0
-  /** When a single time came due, if that was in a pause, and the latest trigger that has started. */
+  /** When a single time came due, if that was in a pause. */
   #dueInPauseMs = FOREVER
-  #triggerMs = 0
-  /** The times that a backfill or repair has made up for. */
-  readonly #succeeded = new Set<number>()
 
   constructor(readonly job: JobModel) {}
 
@@ -148,46 +146,43 @@ class PartModel {
       run.pausedMs = Math.max(run.pausedMs ?? 0, nowMs - Math.max(pausedAtMs, run.dueMs))
     const ticks = listTicks(stored, this.job.nowMs, nowMs)
     if (!pause || isSingle(stored)) this.#due.push(...ticks)
-    else this.#drop('paused', ticks.length)
+    else this.#drop('paused', ticks)
     if (pause && isSingle(stored)) this.#dueInPauseMs = ticks[0] ?? this.#dueInPauseMs
   }
 
   change(before: Declaration): void {
-    const { stored, nowMs, pause } = this.job
-    const { when } = stored
-    if (when === before.when) return
+    const { stored, nowMs, pause, isSpent } = this.job
     for (const run of this.#waiting) run.isOutdated = true
     if (!this.#isOver(before)) this.#earlier.push(...this.#due)
-    this.#skipped += this.#earlier.filter((ms) => !this.#isTick(ms)).length
-    this.#earlier = this.#earlier.filter((ms) => this.#isTick(ms) && ms !== when)
-    this.#due = typeof when === 'number' && when <= nowMs && this.#isTick(when) ? [when] : []
+    this.#skipped.push(...this.#earlier.filter((ms) => !isTick(stored, ms)))
+    this.#earlier = this.#earlier.filter((ms) => isTick(stored, ms) && !isSingle(stored))
+    this.#due = hasSingleTick(stored, nowMs) && !isSpent ? [Number(stored.when)] : []
     this.#dueInPauseMs = pause && this.#due.length > 0 ? nowMs : FOREVER
   }
 
-  request(cause: Run['cause'], times: readonly number[]): void {
-    for (const ms of times) this.#add(cause, ms)
+  add(cause: Run['cause'], scheduledMs: number, isEarlier = false): Run {
+    const { overlap } = this.job.stored
+    if (cause === 'tick') this.#ticksRun++
+    const waits = cause === 'backfill' || (isEarlier && overlap === 'skip')
+    const run = { cause, scheduledMs, attempt: 1, losses: 0, isOwed: this.hasNode || isEarlier }
+    return this.#wait({ ...run, overlap: waits ? undefined : overlap })
   }
 
   /** Repairs the times of a row, and returns those that run. */
   rerun(times: readonly number[]): number[] {
-    const lost = this.#listLost()
-    const open = this.open.filter((run) => run.cause === 'backfill' && !lost.includes(run))
-    const left = times.filter(
-      (ms) => !this.#succeeded.has(ms) && !open.some((run) => run.scheduledMs === ms),
-    )
-    this.request('backfill', left)
+    const open = this.open.filter((run) => !this.#listLost().includes(run))
+    const runs = [...open, ...this.#rows.filter(isSuccess)]
+    const taken = runs.filter(({ cause }) => cause === 'backfill').map((run) => run.scheduledMs)
+    const left = times.filter((ms) => !taken.includes(ms))
+    for (const ms of left) this.add('backfill', ms)
     return left
   }
 
   /** Returns the number of cancelled runs. */
   cancel(): number {
-    if (this.#countUnrecorded() > 0) {
-      this.#settleEarlierTicks()
-      const due = this.#isOver() ? [] : this.#due.splice(0, this.#listDue().length)
-      for (const ms of this.#catchUp(due)) if (!this.#isOver()) this.#add('tick', ms)
-    }
+    if (this.#countUnrecorded() > 0) this.#buffer(this.#due.splice(0, this.#listDue().length))
     const all = this.open
-    for (const run of this.#waiting) if (run.attempt === 1) this.#dropRun(run, 'cancelled')
+    for (const run of this.#waiting) if (run.attempt === 1) this.#record(run, 'cancelled', true)
     for (const run of all) run.isCancelled = true
     return all.length
   }
@@ -209,33 +204,30 @@ class PartModel {
   /** Returns what a user sees, which includes the runs of a killed instance. */
   describe() {
     const lost = this.#listLost()
-    const times = lost.map((run) => (run.isCancelled ? 0 : run.scheduledMs))
-    const rows = lost.map((run) => toText(run, run.isCancelled ? 'cancelled' : 'lost'))
+    const rows: Row[] = [...this.#rows, ...lost.map((run) => ({ ...run, outcome: toLoss(run) }))]
     const counts = this.hasNode || !this.job.instances.some(({ isUp }) => isUp)
     const due = counts ? this.#countUnrecorded() : 0
     const waiting = this.open.length - this.active.length - lost.length + due
-    return {
-      rows: [...this.#rows, ...rows],
-      waiting,
-      failureMs: Math.max(this.#failureMs, ...times),
-    }
+    // A row stands until a run succeeds whose scheduled time is the same or later.
+    const stands = ({ scheduledMs }: Row, i: number) =>
+      !rows.slice(i).some((later) => isSuccess(later) && later.scheduledMs >= scheduledMs)
+    return { rows, waiting, standing: rows.filter(stands) }
   }
 
   /** Does all that the instances can do now. */
   settle(): void {
-    this.#settleEarlierTicks()
-    for (const run of this.#listLost())
-      this.#record(this.#take(run), run.isCancelled ? 'cancelled' : 'lost')
+    this.#buffer([])
+    for (const run of this.#listLost()) this.#record(run, toLoss(run))
     for (const run of this.#orphans.splice(0))
       this.#wait({ ...run, attempt: run.attempt + 1, losses: run.losses + 1 })
     while (this.#cancelRun() || this.#startWaitingRun() || this.#handleTick());
   }
 
-  #settleEarlierTicks(): void {
-    this.#drop('rescheduled', this.#skipped)
-    this.#skipped = 0
-    for (const ms of this.#catchUp(this.#earlier.splice(0), this.#listDue()))
-      if (!this.#isOver()) this.#add('tick', ms, true)
+  /** Turns the ticks of earlier schedules, and the given ones, into waiting runs or rows. */
+  #buffer(due: readonly number[]): void {
+    this.#drop('rescheduled', this.#skipped.splice(0))
+    for (const ms of this.#catchUp([...this.#earlier.splice(0), ...due], this.#listDue()))
+      if (!this.#isOver()) this.add('tick', ms, true)
   }
 
   #listDue(): number[] {
@@ -243,8 +235,8 @@ class PartModel {
   }
 
   #isTriggered(): boolean {
-    const triggersMs = this.open.map((run) => (run.cause === 'trigger' ? run.scheduledMs : 0))
-    return Math.max(this.#triggerMs, ...triggersMs) >= this.#dueInPauseMs
+    const runs = [...this.open, ...this.#rows.filter(({ started }) => started)]
+    return runs.some((run) => run.cause === 'trigger' && run.scheduledMs >= this.#dueInPauseMs)
   }
 
   #countUnrecorded(): number {
@@ -262,17 +254,13 @@ class PartModel {
     return this.#ticksRun >= runsMax
   }
 
-  #isTick(ms: number): boolean {
-    return listTicks(this.job.stored, ms - 1, ms).length > 0
-  }
-
   #cancelRun(): boolean {
     const later = this.#waiting.filter(
       (run) => run.overlap === 'cancel-other' && run.dueMs <= this.job.nowMs,
     )
     const isReplaced = (run: Run) => later.some(({ afterCalls }) => afterCalls > run.started!.call)
     const run = this.open.find(({ isCancelled }) => isCancelled) ?? this.active.find(isReplaced)
-    if (run) this.#record(this.#take(run), 'cancelled')
+    if (run) this.#record(run, 'cancelled')
     return run !== undefined
   }
 
@@ -285,16 +273,15 @@ class PartModel {
       const isRequested = run.cause === 'trigger' || run.cause === 'backfill'
       if (pause && (!isRequested || (run.attempt > 1 && run.isHeld))) continue
       if (run.dueMs > nowMs || !(this.hasNode || run.isOwed || run.started)) continue
-      const isGone = run.isOutdated && (isSingle(stored) || !this.#isTick(run.scheduledMs))
+      const isGone = run.isOutdated && (isSingle(stored) || !isTick(stored, run.scheduledMs))
       const isNew = run.cause === 'tick' && !run.started
       const hasEnded = nowMs >= stored.endMs! && this.#selectTicks([run.scheduledMs]).length === 0
-      if (isNew && isGone) this.#dropRun(run, 'rescheduled')
+      if (isNew && isGone) this.#record(run, 'rescheduled', true)
       else if (isNew && !stored.overlap && run.pausedMs! > findLimitMs(stored))
-        this.#dropRun(run, 'paused')
-      else if (isNew && hasEnded && this.#isFree(run.overlap))
-        this.#catchUp([this.#take(run).scheduledMs])
+        this.#record(run, 'paused', true)
+      else if (isNew && hasEnded && this.#isFree(run.overlap)) this.#record(run, 'late', true)
       else if (this.#isFree(run.overlap)) this.#start(run)
-      else if (run.overlap === 'skip' && !run.started) this.#dropRun(run, 'overlap')
+      else if (run.overlap === 'skip' && !run.started) this.#record(run, 'overlap', true)
       else continue
       return true
     }
@@ -305,7 +292,7 @@ class PartModel {
     const { stored, pause } = this.job
     const due = this.#listDue()
     if (pause || !this.hasNode || this.#isOver() || this.#due.length === 0) return false
-    if (this.#isTriggered()) return this.#drop('paused', this.#due.splice(0).length)
+    if (this.#isTriggered()) return this.#drop('paused', this.#due.splice(0))
     if (due.length === 0) return false
     const { overlap, catchUp } = stored
     const [ms] = this.#selectTicks(due)
@@ -323,10 +310,10 @@ class PartModel {
     this.#due = [...this.#catchUp(due).slice(1), ...this.#due.slice(due.length)]
     if (ms === undefined) return true
     if (!isFree && (policy === 'skip' || (policy === 'buffer-one' && this.#waiting.length > 0)))
-      return this.#drop('overlap', 1)
+      return this.#drop('overlap', [ms])
     if (!isFree && policy === 'cancel-other')
-      for (const run of this.#waiting) if (run.cause === 'tick') this.#dropRun(run, 'replaced')
-    const run = this.#add('tick', ms)
+      for (const run of this.#waiting) if (run.cause === 'tick') this.#record(run, 'replaced', true)
+    const run = this.add('tick', ms)
     if (isFree) this.#start(run)
     return true
   }
@@ -347,18 +334,8 @@ class PartModel {
   /** The same, and records the other ticks as missed. */
   #catchUp(due: readonly number[], later: readonly number[] = []): number[] {
     const selected = this.#selectTicks([...due, ...later]).filter((ms) => due.includes(ms))
-    const missed = due.slice(0, due.length - selected.length)
-    this.#drop('late', missed.length)
-    this.missedMs = Math.max(this.missedMs, ...missed)
+    this.#drop('late', due.slice(0, due.length - selected.length))
     return selected
-  }
-
-  #add(cause: Run['cause'], scheduledMs: number, isEarlier = false): Run {
-    const { overlap } = this.job.stored
-    if (cause === 'tick') this.#ticksRun++
-    const waits = cause === 'backfill' || (isEarlier && overlap === 'skip')
-    const run = { cause, scheduledMs, attempt: 1, losses: 0, isOwed: this.hasNode }
-    return this.#wait({ ...run, overlap: waits ? undefined : overlap })
   }
 
   #wait(run: Omit<Run, 'dueMs' | 'afterCalls'>, dueMs = this.job.nowMs): Run {
@@ -368,44 +345,27 @@ class PartModel {
 
   #start(run: Run): void {
     if (run.overlap === 'terminate-other')
-      for (const other of this.active.splice(0)) this.#record(other, 'terminated')
-    this.#take(run).started = {
-      job: this.job.stored,
-      atMs: this.job.nowMs,
-      call: this.calls.length,
-    }
+      for (const other of this.active) this.#record(other, 'terminated')
+    const { stored, nowMs } = this.job
+    this.#take(run).started = { job: stored, atMs: nowMs, call: this.calls.length }
     this.active.push(run)
-    if (run.cause === 'trigger') this.#triggerMs = Math.max(this.#triggerMs, run.scheduledMs)
-    this.calls.push(toText({ ...run, cause: '' }, `version ${this.job.stored.data}`))
+    this.calls.push(toText({ ...run, cause: '' }, `version ${stored.data}`))
   }
 
   #take(run: Run): Run {
-    const lists = [this.active, this.#waiting, this.#orphans].map((list) =>
-      list.filter((one) => one !== run),
-    )
-    ;[this.active, this.#waiting, this.#orphans] = lists as [Run[], Run[], Run[]]
+    this.active = this.active.filter((one) => one !== run)
+    this.#waiting = this.#waiting.filter((one) => one !== run)
+    this.#orphans = this.#orphans.filter((one) => one !== run)
     return run
   }
 
-  #dropRun(run: Run, cause: string): void {
-    this.#take(run)
-    this.#drop(cause, 1)
+  #record(run: Run, outcome: string, isDropped = false): void {
+    this.#rows.push({ ...this.#take(run), outcome, isDropped })
   }
 
-  #drop(cause: string, count: number): true {
-    this.dropped.push(...Array(count).fill(cause))
+  #drop(outcome: string, ticks: readonly number[]): true {
+    for (const scheduledMs of ticks) this.#rows.push({ scheduledMs, outcome, isDropped: true })
     return true
-  }
-
-  #record(run: Run, outcome: string): void {
-    const ms = run.scheduledMs
-    this.#rows.push(toText(run, outcome))
-    if (/failure|aborted|lost/.test(outcome)) this.#failureMs = Math.max(ms, this.#failureMs)
-    if (outcome !== 'success') return
-    this.successMs = Math.max(ms, this.successMs)
-    if (run.cause === 'backfill') this.#succeeded.add(ms)
-    if (ms >= this.#failureMs) this.#failureMs = 0
-    if (ms >= this.missedMs) this.missedMs = 0
   }
 }
 
@@ -427,5 +387,10 @@ function findLimitMs({ catchUp, windowMs, ...job }: Declaration): number {
   return windowMs ?? (catchUp === 'all' ? FOREVER : 24 * HOUR_MS)
 }
 
+const isTick = (job: Declaration, ms: number) => listTicks(job, ms - 1, ms).length > 0
+const hasSingleTick = (job: Declaration, toMs = FOREVER) =>
+  typeof job.when === 'number' && job.when <= toMs && isTick(job, job.when)
 const isSingle = ({ when }: Declaration) => typeof when === 'number'
+const isSuccess = ({ outcome }: Row) => outcome === 'success'
+const toLoss = (run: Run) => (run.isCancelled ? 'cancelled' : 'lost')
 const isWaitingTick = ({ cause, attempt }: Run) => cause === 'tick' && attempt === 1

@@ -14,7 +14,7 @@ import { type Coordinator, Cron, Inspector, type RunContext } from '../../../rec
 import { findJobProblems } from '../../../recipes/inspect/checks/job-checks.js'
 import { CoordinatorSimulation } from '../../support/simulated-cluster/coordinator-simulation.js'
 import type { Worker } from '../../support/simulated-cluster/recipe-simulation.js'
-import { type InstanceModel, JobModel, listTicks } from './model.js'
+import { type InstanceModel, JobModel, listTicks, type Row } from './model.js'
 import { type Declaration, HOUR_MS, type Plan, type Settings, type Step, toText } from './plans.js'
 
 interface Instance extends InstanceModel {
@@ -117,7 +117,7 @@ class World {
     const [sim, model, cron] = [this.#sim, this.#model, this.#cron]
     const instance = this.#running[count % this.#running.length]
     const request = (cause: 'trigger' | 'chain' | 'backfill', times: number[]) => {
-      for (const part of model.parts) part.request(cause, times)
+      for (const part of model.parts) for (const ms of times) part.add(cause, ms)
     }
     switch (kind) {
       case 'succeed':
@@ -225,9 +225,10 @@ class World {
     if (next.overlap === 'cancel-other') next.catchUpMax = 1
     const hasParts = this.#settings.nodes > 1
     if (hasParts) delete next.windowMs
-    // The model knows neither a change of the bounds alone, nor one of a schedule with parts.
-    const same = versions.find((one) => hasParts || one.when === next.when)
-    for (const key of ['when', 'startMs', 'endMs', 'runsMax'] as const)
+    // The model knows neither a change of the limits of a repeating schedule alone, nor one of runsMax.
+    const same = versions.find((one) => one.when === next.when)
+    const bounded = typeof next.when === 'number' ? [] : (['startMs', 'endMs'] as const)
+    for (const key of ['runsMax', ...bounded] as const)
       if (same) Object.assign(next, { [key]: same[key] })
     versions.push(next as Declaration)
     return versions.at(-1)!
@@ -415,15 +416,14 @@ class World {
     const has = (pattern: RegExp) => problems.some((problem) => pattern.test(problem))
     const views = parts.map((part) => part.describe())
     // A later success of another part makes up for a part that has had no node.
-    const successMs = this.#hasLackedNodes ? Math.max(...parts.map((part) => part.successMs)) : 0
+    const all = views.flatMap((view) => view.rows)
+    const successMs = this.#hasLackedNodes ? findLatestMs(all, /success/) : 0
     const standing = (actualMs = 0, times: number[]) =>
       parts.length > 1 && [0, ...times].includes(actualMs)
         ? Math.max(actualMs, ...times.filter((ms) => ms < successMs))
         : actualMs
-    const [failuresMs, missedMs] = [
-      views.map((view) => view.failureMs),
-      parts.map((part) => part.missedMs),
-    ]
+    const failuresMs = views.map((view) => findLatestMs(view.standing, /failure|aborted|lost/))
+    const missedMs = views.map((view) => findLatestMs(view.standing, /late/))
     expect({
       version: job.job.data,
       calls: this.#calls.slice(0, parts.length),
@@ -447,19 +447,24 @@ class World {
     })
     if (this.#settings.historyMax < 1_000) return
     const { items, dropped } = await this.#readRows()
-    const rows = views.flatMap((view) => view.rows)
+    const rows = all.flatMap((row) =>
+      row.isDropped ? [] : toText(row as Required<Row>, row.outcome),
+    )
     expect(items.map((run) => toText(run, run.outcome)).sort()).toEqual(rows.sort())
-    // The rows of pauses last for seven pauses and four changes.
-    const isKept = (cause: string) =>
-      cause !== 'paused' || (this.#pauses <= 7 && this.#model.changes <= 5)
+    // The rows of pauses last for seven pauses.
+    const isKept = (cause: string) => cause !== 'paused' || this.#pauses <= 7
     const causes = dropped.flatMap(({ cause, count, lane }) =>
       Array<string>(count * (cause === 'paused' && !lane ? parts.length : 1)).fill(cause),
     )
-    const expected = parts.flatMap((part) => part.dropped)
+    const expected = all.flatMap((row) => (row.isDropped ? row.outcome : []))
     expect(causes.filter(isKept).sort()).toEqual(expected.filter(isKept).sort())
     const history = await this.#sim.settle(this.#cron.history('job', { limit: 1_000 }))
     expect(history.length).toBe(rows.length)
   }
+}
+
+function findLatestMs(rows: readonly Row[], outcome: RegExp): number {
+  return Math.max(0, ...rows.map((row) => (outcome.test(row.outcome) ? row.scheduledMs : 0)))
 }
 
 function computeDelayMs({ jitterMs }: Pick<Declaration, 'jitterMs'>, tickMs: number): number {
