@@ -33,13 +33,14 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
   if (earlier.length === 0) return undefined
   const schedules = earlier.map((one) => createTicks({ ...one, name: job.value.name }))
   const shared = new Set<number>()
-  // A part without a node or a run waits for one, since 0.7 would delete its new counter again.
-  const isInUse = !view.isAbandoned || view.openRuns.length > 0
+  // A part waits for a node if 0.7 would delete its new counter at once, again and again.
+  const { sinceMs, windowMs = DEFAULTS.windowMs } = job.value
+  const keepsCounter = !view.isAbandoned || view.openRuns.length > 0 || wallMs <= sinceMs + windowMs
   const skipped = earlier.flatMap((one, i) => {
     // A removed lane loses its counter, and then nothing shows which of its ticks have run.
     const isOwn = state
       ? hasPart(one, lane) || (one.nodes === 'all' && lane !== '')
-      : isInUse && earlier.slice(i).every((later) => hasPart(later, lane))
+      : keepsCounter && earlier.slice(i).every((later) => hasPart(later, lane))
     if (!isOwn || (state?.value.ticks ?? 0) >= one.runsMax!) return []
     const isCounted = state && (one.revision <= state.modRevision || one.runAtMs === undefined)
     const afterMs = Math.max(one.sinceMs, isCounted ? state.value.lastMs : 0)
@@ -51,13 +52,13 @@ export function findEarlierTicks(view: LaneView, wallMs: number): EarlierTicks |
       between.every((later) => hasTick(later, ms)),
     )
     // A single time in the past is due under the current schedule itself.
-    for (const ms of both) if (ms <= job.value.sinceMs) shared.add(ms)
+    for (const ms of both) if (ms <= sinceMs) shared.add(ms)
     const others = exclude(ticks, new Set(both))
     const drop = summarizeTicks(others, afterMs, beforeMs, 'rescheduled')
     return splitTicks(others, drop, listBreaks(view))
   })
   // Any step stores the rows of pauses.
-  const paused = state || lane === '' ? listPausedTicks(view, job.value.sinceMs) : []
+  const paused = state || lane === '' ? listPausedTicks(view, sinceMs) : []
   if (shared.size + skipped.length + paused.length === 0) return undefined
   return {
     ...catchUp(
