@@ -65,6 +65,25 @@ test.each<[string, Partial<Settings>, Plan['steps']]>([
       { kind: 'trigger', count: 0 },
     ],
   ],
+  [
+    'a change skips the due tick of a part that has never had a node',
+    { nodes: 2, form: 'put', version: { when: '0 * * * *' } },
+    [
+      { kind: 'stop', count: 0 },
+      { kind: 'nextHour', count: 0 },
+      { kind: 'change', count: 0, version: { when: '@manually' } },
+    ],
+  ],
+  [
+    'a due time that new bounds have excluded stays skipped after a rollback',
+    { form: 'put', version: { when: 1 } },
+    [
+      { kind: 'downtime', count: 1 },
+      { kind: 'change', count: 0, version: { bounds: [2, undefined] } },
+      { kind: 'change', count: 0, version: 1 },
+      { kind: 'start', count: 0 },
+    ],
+  ],
 ])('%s', (_, settings, steps) =>
   runPlan({
     settings: {

@@ -93,6 +93,8 @@ class World {
   async take(step: Step): Promise<void> {
     // A part without a node is forgotten after a day, which the model does not know.
     if (this.#settings.nodes > 1 && this.#nowMs > this.#beginMs + 17 * HOUR_MS) return
+    // The model dates a waiting run at the end of its step, and those of this step must come after it.
+    await this.#sim.run(1)
     await this.#endJitter(STEP_MS_MAX)
     this.#model.advance(this.#nowMs)
     await this.#apply(step)
