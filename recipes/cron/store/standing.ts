@@ -108,11 +108,12 @@ export function findStanding(
   const findLatest = (list: Entry[], ...outcomes: string[]) =>
     list.find(({ result }) => outcomes.includes(result.outcome))?.result
   const success = findLatest(entries, 'success') as RunRecord | undefined
-  // A lane without a node cannot succeed, so a later success of any lane counts for it.
+  // A lane without a node cannot succeed, so a later success of any lane counts for it. A part keeps
+  // its own success, which hides its earlier failures in the history.
   const { lanes } = index.placement.assign(job.value)
   const kept = entries.filter(
-    ({ result: { lane, scheduledMs } }) =>
-      (lane === '' ? lanes.has(lane) : lanes.get(lane)?.length) ||
+    ({ result: { lane, outcome, scheduledMs } }) =>
+      (lane === '' || outcome === 'success' ? lanes.has(lane) : lanes.get(lane)?.length) ||
       scheduledMs >= (success?.scheduledMs ?? 0),
   )
   return {

@@ -84,6 +84,23 @@ test.each<[string, Partial<Settings>, Plan['steps']]>([
       { kind: 'start', count: 0 },
     ],
   ],
+  [
+    'a repaired part stays repaired after a time without a node',
+    { nodes: 2, version: { when: '0 * * * *' } },
+    [
+      { kind: 'nextHour', count: 0 },
+      { kind: 'succeed', count: 0 },
+      { kind: 'fail', count: 0 },
+      { kind: 'rerun', count: 0 },
+      { kind: 'succeed', count: 0 },
+      { kind: 'stop', count: 0 },
+      { kind: 'trigger', count: 0 },
+      { kind: 'succeed', count: 0 },
+      { kind: 'stop', count: 0 },
+      { kind: 'start', count: 0 },
+      { kind: 'start', count: 0 },
+    ],
+  ],
 ])('%s', (_, settings, steps) =>
   runPlan({
     settings: {
