@@ -424,7 +424,10 @@ class World {
       parts.length > 1 && [0, ...times].includes(actualMs)
         ? Math.max(actualMs, ...times.filter((ms) => ms < successMs))
         : actualMs
-    const failuresMs = views.map((view) => findLatestMs(view.standing, /failure|aborted|lost/))
+    // A lost run shows even then, until an instance records it.
+    const failuresMs = views.flatMap((view) =>
+      [/failure|aborted/, /lost/].map((outcome) => findLatestMs(view.standing, outcome)),
+    )
     const missedMs = views.map((view) => findLatestMs(view.standing, /late/))
     expect({
       version: job.job.data,
