@@ -204,10 +204,16 @@ export class WaitContext {
 
   /** Options for a request that must end with the time limit. Cheaper than {@link signal}. */
   get requestLimit(): Pick<WaitOptions, 'timeoutMs'> | undefined {
-    if (this.#timeoutMs === undefined) return this.#outer?.requestLimit
-    const leftMs = Math.ceil(this.#startedAtMs + this.#timeoutMs - this.#clock.now())
+    const leftMs = this.#leftMs
     const isShorter = leftMs < (this.client.timeoutMs ?? Number.POSITIVE_INFINITY)
-    return isShorter ? { timeoutMs: Math.max(1, leftMs) } : undefined
+    return isShorter ? { timeoutMs: leftMs } : undefined
+  }
+
+  /** Time until the limit of this wait, or else of one that it is part of, in milliseconds. At least 1. */
+  get #leftMs(): number {
+    if (this.#timeoutMs !== undefined)
+      return Math.max(1, Math.ceil(this.#startedAtMs + this.#timeoutMs - this.#clock.now()))
+    return this.#outer === undefined ? Number.POSITIVE_INFINITY : this.#outer.#leftMs
   }
 
   /** Whether the caller has stopped waiting. If so, release whatever has been acquired. */
@@ -269,7 +275,7 @@ export class WaitContext {
   /**
    * Awaits a promise. If the promise is still pending `graceMs` milliseconds after the end of the
    * wait, rejects with the error that ended it, unless the context has been closed by then.
-   * A cluster that has let the time limit pass gets no such grace.
+   * The grace ends with the time limit.
    *
    * @param busyGraceMs applies if others were to blame for a timeout.
    */
@@ -277,7 +283,7 @@ export class WaitContext {
     const onTimeout = () => (this.#isClosed ? promise : Promise.reject(this.#endError))
     const getGraceMs = () => {
       const reason = this.#timeoutReason
-      if (reason === undefined) return graceMs
+      if (reason === undefined) return Math.min(graceMs, this.#leftMs)
       return Math.min(graceMs, SAME_LIMIT_MS + (reason === 'busy' ? busyGraceMs : 0))
     }
     return withTimeLimit({ clock: this.#clock }, promise, getGraceMs, onTimeout, (start) =>
