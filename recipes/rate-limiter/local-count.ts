@@ -17,9 +17,16 @@ export class LocalCount {
   #unshared: KnownCount | undefined
   /** Whether {@link #known} is newer than those permits, and lacks them. */
   #isFresh = false
+  #seenAtMs = Number.NEGATIVE_INFINITY
 
-  /** Records the shared count. */
-  see(known: KnownCount): void {
+  /**
+   * Records the shared count.
+   *
+   * @param askedAtMs when a read was sent. It may lack a write whose response has come since.
+   */
+  see(known: KnownCount, askedAtMs = Number.POSITIVE_INFINITY): void {
+    if (askedAtMs < this.#seenAtMs) return
+    this.#seenAtMs = known.atMs
     this.#known = known
     this.#isFresh = true
   }

@@ -160,8 +160,9 @@ export class TokenBucket {
   /** Returns the number of available permits, including a fraction. */
   async count(options: RequestOptions): Promise<number> {
     this.#direct.report()
+    const askedAtMs = this.#nowMs
     const bucket = this.#refill(await this.#value.read(options))
-    this.#remember(this.#known!)
+    this.#remember(this.#known!, askedAtMs)
     return this.#countAvailable(bucket)
   }
 
@@ -299,10 +300,10 @@ export class TokenBucket {
   }
 
   /** Keeps the shared count for an outage, if this or another object of the name fails open. */
-  #remember(known: KnownCount): void {
+  #remember(known: KnownCount, askedAtMs?: number): void {
     const client = this.#client
     if (this.#failsOpen || FailOpen.find(client)?.counts.has(this.#localId))
-      FailOpen.of(client).getCount(this.#localId).see(known)
+      FailOpen.of(client).getCount(this.#localId).see(known, askedAtMs)
   }
 
   get #localId(): string {

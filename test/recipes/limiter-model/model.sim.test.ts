@@ -11,6 +11,8 @@ const FAILED_SEEDS = [
   351,
   // A window that was lowered and raised counted its permits twice.
   16_280_132,
+  // A read that overlapped a withdrawal made the process forget that withdrawal in an outage.
+  10_250_300,
 ]
 
 test.each([...FAILED_SEEDS, ...listSeeds(40, 200)])('the plan of seed %d', (seed) =>
