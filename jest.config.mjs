@@ -1,7 +1,17 @@
 // The ending of a test file's name selects its project; docs/internals/test-suite.md says which to choose.
 // swc compiles the sources, as ES modules.
 
-const FOLDERS = ['client', 'recipes', 'dashboard', 'server', 'cli', 'testing', 'examples', 'test']
+const FOLDERS = [
+  'client',
+  'recipes',
+  'dashboard',
+  'server',
+  'cli',
+  'testing',
+  'examples',
+  'test',
+  'bench',
+]
 
 const createTransform = (sourceMaps) => ({
   '^.+\\.ts$': [
@@ -26,11 +36,11 @@ const defaults = {
 
 /** Tests of the tools that other tests use. Only a full run has them. */
 const TOOL_TESTS = [
-  '**/test/support/**',
+  '**/test/{support,simulator,checkers}/**',
   '**/test/sim/{command,faults,plans}/**',
   '**/test/sim/canaries/found.*',
   '**/test/sim/runs/{banned-globals,run-plan}.*',
-  '**/test/bench/{main,report,peers/servers}.*',
+  '**/bench/{main,report,peers/servers}.*',
   '**/test/raft/mistakes.*',
   '**/test/commands/npm-scripts.*',
 ]

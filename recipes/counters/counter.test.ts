@@ -2,13 +2,13 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { sleep } from '../../client/internal.js'
-import { checkLinearizability } from '../../test/support/checkers/linearizability/check-linearizability.js'
+import { checkLinearizability } from '../../test/checkers/linearizability/check-linearizability.js'
 import {
   type CounterInput,
   type CounterOutput,
   counterSpec,
-} from '../../test/support/checkers/linearizability/counter-spec.js'
-import type { TimedCall } from '../../test/support/checkers/linearizability/spec.js'
+} from '../../test/checkers/linearizability/counter-spec.js'
+import type { TimedCall } from '../../test/checkers/linearizability/spec.js'
 import { SeededRandom } from '../../test/support/random.js'
 import {
   RecipeSimulation,

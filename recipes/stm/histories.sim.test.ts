@@ -5,8 +5,8 @@
 
 import { describe, expect, test } from '@jest/globals'
 import { sleep } from '../../client/internal.js'
-import { checkLinearizability } from '../../test/support/checkers/linearizability/check-linearizability.js'
-import type { SequentialSpec, TimedCall } from '../../test/support/checkers/linearizability/spec.js'
+import { checkLinearizability } from '../../test/checkers/linearizability/check-linearizability.js'
+import type { SequentialSpec, TimedCall } from '../../test/checkers/linearizability/spec.js'
 import { SeededRandom } from '../../test/support/random.js'
 import {
   RecipeSimulation,

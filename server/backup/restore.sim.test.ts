@@ -1,10 +1,10 @@
 /** A restore gives the same state as a replay of the log, or no state that a member accepts. */
 
 import { describe, expect, test } from '@jest/globals'
+import { withCommitFaults } from '../../test/simulator/fault-databases.js'
 import { sampleCases } from '../../test/support/depth.js'
 import { FaultDisk } from '../../test/support/disk/fault-disk.js'
 import { SeededRandom } from '../../test/support/random.js'
-import { withCommitFaults } from '../../test/support/simulator/fault-databases.js'
 import {
   createRandomState,
   describeData,

@@ -1,7 +1,7 @@
 /** A member without clients wakes for little more than heartbeats, and leaves its disk alone. */
 
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { Simulation } from '../../test/support/simulator/simulation.js'
+import { Simulation } from '../../test/simulator/simulation.js'
 
 const SECONDS = 30
 

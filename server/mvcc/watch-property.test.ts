@@ -7,7 +7,7 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import { checkWatch, watchRules } from '../../test/support/checkers/watch-rules.js'
+import { checkWatch, watchRules } from '../../test/checkers/watch-rules.js'
 import { Model } from '../../test/support/model/model.js'
 import { op, txn } from '../../test/support/model/requests.js'
 import { type TestClient, WatchSimulation } from '../../test/support/mvcc/watch-simulation.js'

@@ -3,8 +3,8 @@
 import { afterEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
 import { Mutex } from '../../recipes/index.js'
+import { Simulation } from '../simulator/simulation.js'
 import { expectFailure, takeEvents } from '../support/outcome.js'
-import { Simulation } from '../support/simulator/simulation.js'
 
 const ROOT = { username: 'root', password: 'root' }
 const APP = { username: 'app', password: 'secret' }

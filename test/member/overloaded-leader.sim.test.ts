@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from '@jest/globals'
 import { KV, Lease } from '../../client/wire/methods.js'
 import { LEASE_EXPIRY_INTERVAL_MS } from '../../server/config/limits.js'
-import { Simulation } from '../support/simulator/simulation.js'
+import { Simulation } from '../simulator/simulation.js'
 
 const TTL_SECONDS = 2
 

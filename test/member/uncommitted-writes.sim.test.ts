@@ -1,7 +1,7 @@
 /** A member whose database has too many uncommitted writes to apply the next entry. */
 
 import { afterEach, expect, test } from '@jest/globals'
-import { Simulation } from '../support/simulator/simulation.js'
+import { Simulation } from '../simulator/simulation.js'
 
 /** Time in milliseconds after which the database commits a write unasked. */
 const COMMIT_INTERVAL_MS = 100

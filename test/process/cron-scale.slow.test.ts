@@ -76,8 +76,8 @@ if (IS_FULL)
   test('ten times the jobs cost no more CPU time per run', async () => {
     const measure = async (count: number) => {
       const program = `
-      import { manyJobs } from './dist/test/bench/recipes/many-jobs.js'
-      import { createScenarioContext } from './dist/test/bench/recipes/scenario.js'
+      import { manyJobs } from './dist/bench/recipes/many-jobs.js'
+      import { createScenarioContext } from './dist/bench/recipes/scenario.js'
       const { context, close } = createScenarioContext(${JSON.stringify(cluster.endpoints)}, '${count}/', 1)
       console.log(JSON.stringify((await manyJobs(${count})(context)).notes))
       close()`

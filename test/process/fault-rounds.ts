@@ -6,7 +6,7 @@
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Violation } from '../support/checkers/operation.js'
+import type { Violation } from '../checkers/operation.js'
 import { positiveNumber, type Values, wholeNumber } from '../support/command-line.js'
 import { Interruption } from '../support/interruption.js'
 

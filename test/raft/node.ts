@@ -18,8 +18,8 @@ import {
   MessageType,
 } from '../../client/wire/generated/raft.js'
 import type { Raft, RaftConfig, RaftInitialState, Ready } from '../../server/raft/raft.js'
-import { InvariantViolation } from '../support/checkers/invariant-violation.js'
-import { hashAfter } from '../support/checkers/log-checker.js'
+import { InvariantViolation } from '../checkers/invariant-violation.js'
+import { hashAfter } from '../checkers/log-checker.js'
 import {
   LogImage,
   type MachineState,

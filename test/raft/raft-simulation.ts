@@ -10,8 +10,8 @@
 
 import { ConfState, type Entry, EntryType, type Message } from '../../client/wire/generated/raft.js'
 import { ProposalDropped, Raft } from '../../server/raft/raft.js'
-import { InvariantViolation } from '../support/checkers/invariant-violation.js'
-import { mixHash } from '../support/checkers/log-checker.js'
+import { InvariantViolation } from '../checkers/invariant-violation.js'
+import { mixHash } from '../checkers/log-checker.js'
 import type { MachineState } from '../support/disk/raft-disk.js'
 import { SeededRandom } from '../support/random.js'
 import { EventQueue, UNITS_PER_TICK } from './events.js'

@@ -15,8 +15,8 @@
 
 import { type HardState, type Message, MessageType } from '../../client/wire/generated/raft.js'
 import type { Raft } from '../../server/raft/raft.js'
-import { assertInvariant, InvariantViolation } from '../support/checkers/invariant-violation.js'
-import { LogChecker } from '../support/checkers/log-checker.js'
+import { assertInvariant, InvariantViolation } from '../checkers/invariant-violation.js'
+import { LogChecker } from '../checkers/log-checker.js'
 import type { LogImage, PersistRequest } from '../support/disk/raft-disk.js'
 
 /** The parts of a node that are checked. */

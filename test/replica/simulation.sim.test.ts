@@ -7,8 +7,8 @@ import type { ConclaveError } from '../../client/errors.js'
 import type { Replica } from '../../server/replica/index.js'
 import { RunningReplica } from '../../server/replica/running-replica.js'
 import { toApplication } from '../../server/replica/state-machine.js'
+import { type Machine, Simulation } from '../simulator/simulation.js'
 import { listSeeds } from '../support/depth.js'
-import { type Machine, Simulation } from '../support/simulator/simulation.js'
 import { Journal } from './journal.js'
 
 const SEEDS = listSeeds(2, 8)

@@ -1,7 +1,7 @@
 /** Named random sources, so that draws in one part of a simulation do not affect other parts. */
 
+import { hashText } from '../simulator/event-log.js'
 import { SeededRandom } from './random.js'
-import { hashText } from './simulator/event-log.js'
 
 /** Creates the random source `name` for a seed. */
 export function forkRandom(seed: number, name: string): SeededRandom {

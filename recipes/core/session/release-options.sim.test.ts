@@ -2,8 +2,8 @@
 
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import type { Client } from '../../../client/index.js'
-import { SimConnection } from '../../../test/support/simulator/connection.js'
-import { Simulation, type SimulationConfig } from '../../../test/support/simulator/simulation.js'
+import { SimConnection } from '../../../test/simulator/connection.js'
+import { Simulation, type SimulationConfig } from '../../../test/simulator/simulation.js'
 import {
   Barrier,
   Coordinator,

@@ -6,7 +6,7 @@
  */
 
 import { describe, expect, test } from '@jest/globals'
-import { checkCron } from '../../../test/support/checkers/cron-rules.js'
+import { checkCron } from '../../../test/checkers/cron-rules.js'
 import { byDepth, listSeeds } from '../../../test/support/depth.js'
 import { SeededRandom } from '../../../test/support/random.js'
 import {

@@ -2,12 +2,12 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { MemoryDatabases } from '../../../server/host/database/memory.js'
+import { backUp, restore } from '../../../test/simulator/backup.js'
 import { FaultDisk } from '../../../test/support/disk/fault-disk.js'
 import {
   type CronNode,
   CronSimulation,
 } from '../../../test/support/simulated-cluster/cron-simulation.js'
-import { backUp, restore } from '../../../test/support/simulator/backup.js'
 
 const EVERY_SECOND = '* * * * * *'
 

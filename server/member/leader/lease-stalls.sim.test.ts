@@ -1,7 +1,7 @@
 /** Time in which the leader cannot serve renewals does not count against leases. */
 
 import { afterEach, describe, expect, test } from '@jest/globals'
-import { Simulation } from '../../../test/support/simulator/simulation.js'
+import { Simulation } from '../../../test/simulator/simulation.js'
 
 let sim: Simulation
 afterEach(() => sim.stop())

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals'
 import { Cron, type RunContext } from '../../../recipes/index.js'
-import { checkCron } from '../../support/checkers/cron-rules.js'
+import { checkCron } from '../../checkers/cron-rules.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { onServers } from './on-servers.js'
 

@@ -11,7 +11,7 @@
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { type Client, type ConnectOptions, connect } from '../../../client/index.js'
-import type { Violation } from '../../support/checkers/operation.js'
+import type { Violation } from '../../checkers/operation.js'
 import { Link } from '../../support/processes/link.js'
 import {
   type AddressMapping,

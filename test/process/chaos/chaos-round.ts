@@ -8,7 +8,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, connect } from '../../../client/index.js'
-import type { Answer, Operation, Violation } from '../../support/checkers/operation.js'
+import type { Answer, Operation, Violation } from '../../checkers/operation.js'
 import { ChangeObserver } from '../../support/workloads/change-observer.js'
 import {
   CLIENTS,

@@ -6,7 +6,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Violation } from '../../support/checkers/operation.js'
+import type { Violation } from '../../checkers/operation.js'
 import { exponentialMs, forkRandom } from '../../support/fork-random.js'
 import type { Effect, Link } from '../../support/processes/link.js'
 import type { ProcessMember } from '../../support/processes/process-cluster.js'

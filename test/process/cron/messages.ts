@@ -1,6 +1,6 @@
 /** IPC messages between the cron fleet and its workers, and the jobs that they run. */
 
-import type { CronCall } from '../../support/checkers/cron-rules.js'
+import type { CronCall } from '../../checkers/cron-rules.js'
 
 /** Duration of each job in milliseconds. All run every second. */
 export const FLEET_JOBS = { quick: 0, half: 500, long: 2_300 } as const

@@ -15,7 +15,7 @@
  * that were acknowledged before it.
  */
 
-import type { Violation } from '../../support/checkers/operation.js'
+import type { Violation } from '../../checkers/operation.js'
 
 /** Outcome of a write: the revision of its response, or its error code. */
 export type WriteOutcome =

@@ -8,7 +8,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Client, connect, type PipelineMode } from '../../../client/index.js'
-import type { Violation } from '../../support/checkers/operation.js'
+import type { Violation } from '../../checkers/operation.js'
 import { forkRandom } from '../../support/fork-random.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { ChaosCluster } from '../chaos/chaos-cluster.js'

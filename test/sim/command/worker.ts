@@ -1,6 +1,6 @@
 /** Worker process of `npm run sim`. */
 
-import { keepStackTracesOutOfStore } from '../../support/simulator/stack-traces.js'
+import { keepStackTracesOutOfStore } from '../../simulator/stack-traces.js'
 import { serve } from './serve.js'
 
 keepStackTracesOutOfStore()
@@ -8,7 +8,7 @@ await serve(async () => {
   const [{ drawPlan }, { runPlan }, { banGlobals }] = await Promise.all([
     import('../plans/draw-plan.js'),
     import('../runs/run-plan.js'),
-    import('../../support/simulator/banned.js'),
+    import('../../simulator/banned.js'),
   ])
   return { drawPlan, runPlan, banGlobals }
 })

@@ -2,7 +2,7 @@
 
 import { sleep } from '../../../client/internal.js'
 import { Registry, type Service } from '../../../recipes/index.js'
-import type { ClientProcess } from '../../support/simulator/simulation.js'
+import type { ClientProcess } from '../../simulator/simulation.js'
 import type { DiscoveryPlan } from '../plans/plan.js'
 import type { ServiceEnvironment } from '../runs/services.js'
 import { type Facts, findBrokenRule } from './discovery-rules.js'

@@ -6,9 +6,9 @@
 
 import { sleep } from '../../../client/internal.js'
 import { Coordinator } from '../../../recipes/index.js'
-import type { Violation } from '../../support/checkers/operation.js'
+import type { Violation } from '../../checkers/operation.js'
+import type { ClientProcess } from '../../simulator/simulation.js'
 import type { SeededRandom } from '../../support/random.js'
-import type { ClientProcess } from '../../support/simulator/simulation.js'
 import { type EpisodeContext, type Episodes, pickSome } from '../faults/episodes.js'
 import { directionsBetween } from '../faults/link-cuts.js'
 import type { DiscoveryPlan } from '../plans/plan.js'

@@ -1,7 +1,7 @@
 /**
  * Faults that no cluster is guaranteed to survive: disks that lie about syncs, a majority with
  * empty disks, and damage to every copy of the data. Members may then stop and lose data;
- * test/support/checkers/safe-halt.ts checks the rules that still apply.
+ * test/checkers/safe-halt.ts checks the rules that still apply.
  */
 
 import type { BeyondPromise, FaultSettings } from '../plans/fault-kinds.js'

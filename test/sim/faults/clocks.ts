@@ -1,6 +1,6 @@
 /** Sets the rate and the stutter of each process's clock. */
 
-import type { Simulation } from '../../support/simulator/simulation.js'
+import type { Simulation } from '../../simulator/simulation.js'
 import type { Plan } from '../plans/plan.js'
 import { DRIFT_MAX } from './process-faults.js'
 

@@ -9,9 +9,9 @@
  * undo their faults.
  */
 
+import type { Simulation } from '../../simulator/simulation.js'
 import { exponentialMs } from '../../support/fork-random.js'
 import type { SeededRandom } from '../../support/random.js'
-import type { Simulation } from '../../support/simulator/simulation.js'
 import type { BeyondPromise, FaultKind, FaultSettings } from '../plans/fault-kinds.js'
 
 /** Maximum duration of an episode in milliseconds. */

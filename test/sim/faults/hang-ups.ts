@@ -6,9 +6,9 @@
 import { ConclaveError } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { Mutex, type Session, SessionSource } from '../../../recipes/index.js'
+import type { ClientProcess, Simulation } from '../../simulator/simulation.js'
 import { exponentialMs } from '../../support/fork-random.js'
 import type { SeededRandom } from '../../support/random.js'
-import type { ClientProcess, Simulation } from '../../support/simulator/simulation.js'
 import { HoldRecorder } from '../../support/workloads/hold-recorder.js'
 import type { Workloads } from '../../support/workloads/workloads.js'
 

@@ -1,6 +1,6 @@
 /** Cuts links for concurrent faults. A link is restored when the last fault that cut it is over. */
 
-import type { Simulation } from '../../support/simulator/simulation.js'
+import type { Simulation } from '../../simulator/simulation.js'
 
 /** A link from one node to another. */
 export interface Direction {

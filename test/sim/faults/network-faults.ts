@@ -1,7 +1,7 @@
 /** Network faults: partitions, one-way cuts, and links that lose, duplicate or delay messages. */
 
-import type { Link } from '../../support/simulator/link.js'
-import type { Simulation } from '../../support/simulator/simulation.js'
+import type { Link } from '../../simulator/link.js'
+import type { Simulation } from '../../simulator/simulation.js'
 import type { NETWORK_FAULTS } from '../plans/fault-kinds.js'
 import type { Fleet } from '../runs/fleet.js'
 import { type Episode, type EpisodeContext, pickSome, shuffle } from './episodes.js'

@@ -1,6 +1,6 @@
 /** Faults that affect processes, power and clocks. */
 
-import type { ClientProcess } from '../../support/simulator/client-process.js'
+import type { ClientProcess } from '../../simulator/client-process.js'
 import type { PROCESS_FAULTS } from '../plans/fault-kinds.js'
 import type { Fleet } from '../runs/fleet.js'
 import type { ManagedMachine } from '../runs/managed-machine.js'

@@ -1,6 +1,6 @@
 /** Sets the latencies between nodes. Each pair of nodes is either near or far apart. */
 
-import type { Simulation } from '../../support/simulator/simulation.js'
+import type { Simulation } from '../../simulator/simulation.js'
 import type { LinksPlan } from '../plans/plan.js'
 
 /** Sets the latencies of all links between current nodes. Call it again after adding nodes. */

@@ -7,8 +7,8 @@
 
 import type { QueueLimits } from '../../../recipes/index.js'
 import type { Tuning } from '../../../server/config/tuning.js'
-import type { WorkKind } from '../../support/checkers/hand-over-record.js'
-import type { Stutter } from '../../support/simulator/sim-clock.js'
+import type { WorkKind } from '../../checkers/hand-over-record.js'
+import type { Stutter } from '../../simulator/sim-clock.js'
 import type { WorkPlan } from '../../support/workloads/work-plan.js'
 import type { HangUpPlan } from '../faults/hang-ups.js'
 import type { MaintenancePlan } from '../faults/maintenance.js'

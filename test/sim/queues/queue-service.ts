@@ -4,14 +4,10 @@ import { type Client, ConclaveError } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { type Consumer, ItemFailedError, Queue, type QueueItem } from '../../../recipes/index.js'
 import { shrinkWindows } from '../../../recipes/queue/dispatcher/window-sizes.js'
-import type {
-  CancelRecord,
-  DeliveryRecord,
-  ResultRecord,
-} from '../../support/checkers/queue-record.js'
+import type { CancelRecord, DeliveryRecord, ResultRecord } from '../../checkers/queue-record.js'
+import type { ClientProcess } from '../../simulator/simulation.js'
 import { exponentialMs } from '../../support/fork-random.js'
 import type { SeededRandom } from '../../support/random.js'
-import type { ClientProcess } from '../../support/simulator/simulation.js'
 import { QUEUE_ATTEMPTS_MAX } from '../../support/workloads/queue.js'
 import type { QueuePlan } from '../plans/plan.js'
 import type { ServiceEnvironment } from '../runs/services.js'

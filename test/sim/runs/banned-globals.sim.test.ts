@@ -11,7 +11,7 @@ const run = promisify(execFile)
 
 test('a banned call whose error is caught fails its run, but not the next one', async () => {
   // The banned call is on line 7.
-  const program = `import { banGlobals } from ${built('support/simulator/banned.js')}
+  const program = `import { banGlobals } from ${built('simulator/banned.js')}
     import { runPlan } from ${built('sim/runs/run-plan.js')}
     import { drawPlan } from ${built('sim/plans/draw-plan.js')}
     const { log } = console

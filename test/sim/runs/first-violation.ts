@@ -1,6 +1,6 @@
 /** Keeps the first violation of a run. */
 
-import type { EventLog } from '../../support/simulator/event-log.js'
+import type { EventLog } from '../../simulator/event-log.js'
 
 /** A violated rule. */
 export interface BrokenRule {

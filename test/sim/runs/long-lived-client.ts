@@ -5,7 +5,7 @@
 
 import type { Cache, Client } from '../../../client/index.js'
 import { Cron } from '../../../recipes/index.js'
-import type { CronCall } from '../../support/checkers/cron-rules.js'
+import type { CronCall } from '../../checkers/cron-rules.js'
 
 /** Prefix of the keys that these clients write and watch. */
 export const APP_PREFIX = 'app/'

@@ -4,8 +4,8 @@
  */
 
 import type { MemberOptions } from '../../../server/config/config.js'
+import type { Machine } from '../../simulator/simulation.js'
 import type { ChooseFault, DiskFault } from '../../support/disk/disk-faults.js'
-import type { Machine } from '../../support/simulator/simulation.js'
 
 /** Exclusive control of a process by one fault. */
 export interface ProcessReservation {

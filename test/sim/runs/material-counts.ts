@@ -1,11 +1,11 @@
 /** Counts what the checkers of a run had to check. A checker without input proves nothing. */
 
 import type { BatchResponse } from '../../../server/state/applied.js'
-import type { CommittedEntry } from '../../support/checkers/committed.js'
-import type { HeldRecipe } from '../../support/checkers/lock-record.js'
-import type { Operation } from '../../support/checkers/operation.js'
-import type { PipelineResult } from '../../support/checkers/pipeline-rules.js'
-import type { StateReplacement } from '../../support/checkers/safe-halt.js'
+import type { CommittedEntry } from '../../checkers/committed.js'
+import type { HeldRecipe } from '../../checkers/lock-record.js'
+import type { Operation } from '../../checkers/operation.js'
+import type { PipelineResult } from '../../checkers/pipeline-rules.js'
+import type { StateReplacement } from '../../checkers/safe-halt.js'
 import type { Material } from '../../support/workloads/material.js'
 
 /** All kinds that are counted. */

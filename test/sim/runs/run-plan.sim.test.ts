@@ -4,7 +4,7 @@
  */
 
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
-import type { Machine, Simulation } from '../../support/simulator/simulation.js'
+import type { Machine, Simulation } from '../../simulator/simulation.js'
 import { drawBasePlan } from '../plans/draw-plan.js'
 import {
   FAULT_KINDS,

@@ -1,6 +1,6 @@
 /** The options and the result that all kinds of runs share. */
 
-import type { HoldOverlap } from '../../support/checkers/lock-rules.js'
+import type { HoldOverlap } from '../../checkers/lock-rules.js'
 import type { MaterialCounts } from './material-counts.js'
 
 /** Result of a run. */

@@ -1,7 +1,7 @@
 /** The long-lived processes of a `--workload`, which have faults of their own. */
 
-import type { Violation } from '../../support/checkers/operation.js'
-import type { ClientProcess, Simulation } from '../../support/simulator/simulation.js'
+import type { Violation } from '../../checkers/operation.js'
+import type { ClientProcess, Simulation } from '../../simulator/simulation.js'
 import type { Material } from '../../support/workloads/material.js'
 import type { WorkPlan } from '../../support/workloads/work-plan.js'
 import type { Episodes } from '../faults/episodes.js'

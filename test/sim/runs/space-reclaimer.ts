@@ -6,7 +6,7 @@
 import { type Client, ConclaveError } from '../../../client/index.js'
 import { AlarmAction, AlarmType, DeleteRangeRequest } from '../../../client/wire/generated/rpc.js'
 import { Maintenance } from '../../../client/wire/methods.js'
-import type { Recorder } from '../../support/checkers/recorder.js'
+import type { Recorder } from '../../checkers/recorder.js'
 import type { Fleet } from './fleet.js'
 import { isReadable } from './membership-view.js'
 

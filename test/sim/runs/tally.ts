@@ -1,7 +1,7 @@
 /** Computes statistics for a run. */
 
-import type { CommittedEntry } from '../../support/checkers/committed.js'
-import type { Operation } from '../../support/checkers/operation.js'
+import type { CommittedEntry } from '../../checkers/committed.js'
+import type { Operation } from '../../checkers/operation.js'
 
 /** Counts leases that a leader revoked because they had expired. */
 export function countExpiredLeases(committed: readonly CommittedEntry[]): number {

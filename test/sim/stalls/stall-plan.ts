@@ -1,6 +1,6 @@
 /** The plans of `--workload stalls`: services with slow callbacks, and long but simple faults. */
 
-import { WORK_KINDS } from '../../support/checkers/hand-over-record.js'
+import { WORK_KINDS } from '../../checkers/hand-over-record.js'
 import { forkRandom } from '../../support/fork-random.js'
 import { NO_WORK } from '../../support/workloads/table.js'
 import { drawBasePlan } from '../plans/draw-plan.js'

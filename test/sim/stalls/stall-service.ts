@@ -9,10 +9,10 @@ import type {
   HolderRecord,
   Period,
   WorkKind,
-} from '../../support/checkers/hand-over-record.js'
+} from '../../checkers/hand-over-record.js'
+import type { ClientProcess } from '../../simulator/simulation.js'
 import { latin1 } from '../../support/model/history.js'
 import type { SeededRandom } from '../../support/random.js'
-import type { ClientProcess } from '../../support/simulator/simulation.js'
 import type { StallPlan } from '../plans/plan.js'
 import type { ServiceEnvironment } from '../runs/services.js'
 

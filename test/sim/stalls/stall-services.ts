@@ -5,7 +5,7 @@
  */
 
 import { sleep } from '../../../client/internal.js'
-import type { Violation } from '../../support/checkers/operation.js'
+import type { Violation } from '../../checkers/operation.js'
 import type { EpisodeContext, Episodes } from '../faults/episodes.js'
 import { directionsBetween } from '../faults/link-cuts.js'
 import type { StallPlan } from '../plans/plan.js'

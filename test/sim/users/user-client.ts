@@ -5,9 +5,9 @@
 
 import { type Client, ConclaveError } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import type { AccessRecord } from '../../support/checkers/access-rules.js'
-import { isSerializable } from '../../support/checkers/call-parts.js'
-import { listNeeds } from '../../support/checkers/replay-access.js'
+import type { AccessRecord } from '../../checkers/access-rules.js'
+import { isSerializable } from '../../checkers/call-parts.js'
+import { listNeeds } from '../../checkers/replay-access.js'
 import { exponentialMs } from '../../support/fork-random.js'
 import type { Call } from '../../support/model/call.js'
 import { compare, op, put, range, txn } from '../../support/model/requests.js'

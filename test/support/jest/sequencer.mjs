@@ -10,7 +10,7 @@ const FIRST = [
   'test/sim/queues/workload.sim.test.ts',
   'test/sim/canaries/found.sim.test.ts',
   'test/sim/sim.sim.test.ts',
-  'test/bench/stalls/matrix.slow.test.ts',
+  'bench/stalls/matrix.slow.test.ts',
   'test/process/networks/networks.slow.test.ts',
   'test/deploy/docker.slow.test.ts',
   'test/deploy/kubernetes/kubernetes.slow.test.ts',

@@ -9,7 +9,7 @@ import {
   type ServerWatchHubOptions,
 } from '../../../server/mvcc/server-watch-hub.js'
 import type { ServerWatchStream, WatchSink } from '../../../server/mvcc/server-watch-stream.js'
-import { WatchTraceRecorder } from '../checkers/watch-trace.js'
+import { WatchTraceRecorder } from '../../checkers/watch-trace.js'
 import { SeededRandom } from '../random.js'
 import { StoreSimulation } from './store-simulation.js'
 

@@ -1,7 +1,7 @@
 /** A light load that runs while a test operates a cluster, and whose history is checked. */
 
 import { connect } from '../../../client/index.js'
-import type { Operation, Violation } from '../checkers/operation.js'
+import type { Operation, Violation } from '../../checkers/operation.js'
 import { ChangeObserver } from '../workloads/change-observer.js'
 import {
   checkHistory,

@@ -13,7 +13,7 @@
 
 import { randomId } from '../../../client/internal.js'
 import { CompareTarget } from '../../../client/wire/generated/rpc.js'
-import type { PerformOptions } from '../checkers/recorder.js'
+import type { PerformOptions } from '../../checkers/recorder.js'
 import type { Call } from '../model/call.js'
 import { bytesOf, compare, del, op, put, range, txn } from '../model/requests.js'
 import type { SeededRandom } from '../random.js'

@@ -5,8 +5,8 @@
 
 import { type Client, ConclaveError, connect, type WatchBatch } from '../../../client/index.js'
 import { WatchCreateRequest } from '../../../client/wire/generated/rpc.js'
-import { type ClientWatchRecord, toWatchTrace } from '../checkers/client-watch.js'
-import { createHistoryFromWatch, type StoreHistory } from '../checkers/store-history.js'
+import { type ClientWatchRecord, toWatchTrace } from '../../checkers/client-watch.js'
+import { createHistoryFromWatch, type StoreHistory } from '../../checkers/store-history.js'
 
 /** A watch of all keys from the first revision on. */
 export class ChangeObserver {

@@ -10,7 +10,7 @@ import {
   type WatchOptions,
 } from '../../../client/index.js'
 import { FilterType, type WatchCreateRequest } from '../../../client/wire/generated/rpc.js'
-import type { ClientWatchRecord } from '../checkers/client-watch.js'
+import type { ClientWatchRecord } from '../../checkers/client-watch.js'
 import type { SeededRandom } from '../random.js'
 import type { TrackedWatcher } from './material.js'
 import { drawWatch } from './watch-requests.js'

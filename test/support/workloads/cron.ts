@@ -7,7 +7,7 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import { Cron, type CronJob, type RunContext } from '../../../recipes/index.js'
-import type { CronCall } from '../checkers/cron-rules.js'
+import type { CronCall } from '../../checkers/cron-rules.js'
 import type { SeededRandom } from '../random.js'
 import type { Worker, Workload, WorkloadRow } from './worker.js'
 

@@ -2,7 +2,7 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import { Mutex, RateLimiter, Semaphore, type WaitOptions } from '../../../recipes/index.js'
-import { LIMITER_BURST, WINDOW_RATE } from '../checkers/application-rules.js'
+import { LIMITER_BURST, WINDOW_RATE } from '../../checkers/application-rules.js'
 import type { SeededRandom } from '../random.js'
 import { HoldRecorder } from './hold-recorder.js'
 import { SessionProvider } from './session-provider.js'

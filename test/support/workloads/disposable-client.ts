@@ -1,7 +1,7 @@
 /** A separate client for workloads that close or kill clients during calls. */
 
 import type { Client } from '../../../client/index.js'
-import type { RecordedClient } from '../checkers/recorder.js'
+import type { RecordedClient } from '../../checkers/recorder.js'
 
 /** A client that can be closed or killed. */
 export class DisposableClient implements RecordedClient {

@@ -2,7 +2,7 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import { BarrierFullError, DoubleBarrier, LostError } from '../../../recipes/index.js'
-import type { DoubleBarrierRecord } from '../checkers/double-barrier-record.js'
+import type { DoubleBarrierRecord } from '../../checkers/double-barrier-record.js'
 import type { SeededRandom } from '../random.js'
 import { SessionProvider } from './session-provider.js'
 import type { Worker, Workload, WorkloadRow } from './worker.js'

@@ -8,7 +8,7 @@ import {
   LostError,
   type Session,
 } from '../../../recipes/index.js'
-import type { ObservedLeader } from '../checkers/lock-record.js'
+import type { ObservedLeader } from '../../checkers/lock-record.js'
 import type { SeededRandom } from '../random.js'
 import { deleteQueueKey } from './delete-queue-key.js'
 import { writeFenced } from './fenced-register.js'

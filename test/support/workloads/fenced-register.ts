@@ -14,7 +14,7 @@ import {
   CompareTarget,
   type TxnResponse,
 } from '../../../client/wire/generated/rpc.js'
-import type { Answer } from '../checkers/operation.js'
+import type { Answer } from '../../checkers/operation.js'
 import { bytesOf, compare, op, txn } from '../model/requests.js'
 import type { Worker } from './worker.js'
 

@@ -1,6 +1,6 @@
 /** Formats a completed operation as a line of the event log. */
 
-import type { Operation } from '../checkers/operation.js'
+import type { Operation } from '../../checkers/operation.js'
 import type { Call } from '../model/call.js'
 import { latin1 } from '../model/history.js'
 import { revisionOf } from './known-state.js'

@@ -9,7 +9,7 @@ import type {
   GroupMemberRecord,
   GroupObserverRecord,
   ObservedGroupChange,
-} from '../checkers/group-record.js'
+} from '../../checkers/group-record.js'
 import type { SeededRandom } from '../random.js'
 import type { TrackedWatcher } from './material.js'
 import type { Worker, Workload, WorkloadRow } from './worker.js'

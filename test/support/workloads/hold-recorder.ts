@@ -2,7 +2,7 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import { LostError } from '../../../recipes/index.js'
-import type { HoldEnd, LockRecord, Moment } from '../checkers/lock-record.js'
+import type { HoldEnd, LockRecord, Moment } from '../../checkers/lock-record.js'
 import type { Worker } from './worker.js'
 
 /** The fields that locks and leaderships have in common. */

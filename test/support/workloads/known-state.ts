@@ -5,7 +5,7 @@
  * response must not read an older one afterwards.
  */
 
-import type { Answer, Operation } from '../checkers/operation.js'
+import type { Answer, Operation } from '../../checkers/operation.js'
 import type { SeededRandom } from '../random.js'
 
 /** Maximum number of leases that are kept. */

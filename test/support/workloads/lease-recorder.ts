@@ -3,9 +3,9 @@
 import { ConclaveError, type KeepAlive } from '../../../client/index.js'
 import { LeaseTimeToLiveRequest } from '../../../client/wire/generated/rpc.js'
 import { Lease } from '../../../client/wire/methods.js'
-import type { LeaseAnswer, LeaseRecord } from '../checkers/lease-record.js'
-import type { Moment } from '../checkers/lock-record.js'
-import type { Answer } from '../checkers/operation.js'
+import type { LeaseAnswer, LeaseRecord } from '../../checkers/lease-record.js'
+import type { Moment } from '../../checkers/lock-record.js'
+import type { Answer } from '../../checkers/operation.js'
 import type { Worker } from './worker.js'
 
 /** A record that is still being written. */

@@ -1,28 +1,28 @@
 /** What the workloads record for the checkers. */
 
-import type { AccessRecord } from '../checkers/access-rules.js'
-import { ApplicationMaterial } from '../checkers/application-rules.js'
-import type { ClientWatchRecord } from '../checkers/client-watch.js'
-import type { CronCall } from '../checkers/cron-rules.js'
-import type { DoubleBarrierRecord } from '../checkers/double-barrier-record.js'
-import type { GroupMemberRecord, GroupObserverRecord } from '../checkers/group-record.js'
-import { HandOverMaterial } from '../checkers/hand-over-record.js'
-import type { LeaseRecord } from '../checkers/lease-record.js'
+import type { AccessRecord } from '../../checkers/access-rules.js'
+import { ApplicationMaterial } from '../../checkers/application-rules.js'
+import type { ClientWatchRecord } from '../../checkers/client-watch.js'
+import type { CronCall } from '../../checkers/cron-rules.js'
+import type { DoubleBarrierRecord } from '../../checkers/double-barrier-record.js'
+import type { GroupMemberRecord, GroupObserverRecord } from '../../checkers/group-record.js'
+import { HandOverMaterial } from '../../checkers/hand-over-record.js'
+import type { LeaseRecord } from '../../checkers/lease-record.js'
 import type {
   ElectionObservation,
   FencedWrite,
   LockRecord,
   Proclamation,
-} from '../checkers/lock-record.js'
-import type { Violation } from '../checkers/operation.js'
-import { QueueMaterial } from '../checkers/queue-record.js'
+} from '../../checkers/lock-record.js'
+import type { Violation } from '../../checkers/operation.js'
+import { QueueMaterial } from '../../checkers/queue-record.js'
 import type {
   AddRecord,
   NumbersRecord,
   TransferRecord,
   WorkerIdRecord,
-} from '../checkers/swap-record.js'
-import type { WatchTrace } from '../checkers/watch-trace.js'
+} from '../../checkers/swap-record.js'
+import type { WatchTrace } from '../../checkers/watch-trace.js'
 
 /** A watcher that must have received all events by the end of the run. */
 export interface TrackedWatcher {

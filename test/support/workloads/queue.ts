@@ -14,7 +14,7 @@ import {
   type QueueItem,
   type WaitOptions,
 } from '../../../recipes/index.js'
-import type { DeliveryRecord, EnqueueRecord } from '../checkers/queue-record.js'
+import type { DeliveryRecord, EnqueueRecord } from '../../checkers/queue-record.js'
 import type { SeededRandom } from '../random.js'
 import { toWaitLimit, type Worker, type Workload, type WorkloadRow } from './worker.js'
 

@@ -22,7 +22,7 @@ import {
   COUNTER_NAME,
   INITIAL_BALANCE,
   type SwapOutcome,
-} from '../checkers/swap-record.js'
+} from '../../checkers/swap-record.js'
 import type { SeededRandom } from '../random.js'
 import { SessionProvider } from './session-provider.js'
 import { toWaitLimit, type Worker, type Workload, type WorkloadRow } from './worker.js'

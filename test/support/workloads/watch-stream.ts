@@ -16,8 +16,8 @@ import type {
 } from '../../../client/wire/generated/rpc.js'
 import { Watch } from '../../../client/wire/methods.js'
 import { RpcError, Status } from '../../../client/wire/status.js'
-import type { WatchTrace } from '../checkers/watch-trace.js'
-import { WatchTraceRecorder } from '../checkers/watch-trace.js'
+import type { WatchTrace } from '../../checkers/watch-trace.js'
+import { WatchTraceRecorder } from '../../checkers/watch-trace.js'
 import type { SeededRandom } from '../random.js'
 import type { Worker } from './worker.js'
 

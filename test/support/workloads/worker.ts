@@ -8,8 +8,8 @@
 
 import type { Client } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import type { Answer, Operation } from '../checkers/operation.js'
-import type { PerformOptions, RecordedClient, Recorder } from '../checkers/recorder.js'
+import type { Answer, Operation } from '../../checkers/operation.js'
+import type { PerformOptions, RecordedClient, Recorder } from '../../checkers/recorder.js'
 import type { Call } from '../model/call.js'
 import type { SeededRandom } from '../random.js'
 import type { DisposableClient } from './disposable-client.js'

@@ -9,8 +9,8 @@
 
 import { setMaxListeners } from 'node:events'
 import type { Client, ConnectOptions } from '../../../client/index.js'
-import type { Operation, Violation } from '../checkers/operation.js'
-import { Recorder } from '../checkers/recorder.js'
+import type { Operation, Violation } from '../../checkers/operation.js'
+import { Recorder } from '../../checkers/recorder.js'
 import { put } from '../model/requests.js'
 import type { SeededRandom } from '../random.js'
 import { DisposableClient } from './disposable-client.js'
