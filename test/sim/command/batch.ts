@@ -6,12 +6,11 @@ import { join } from 'node:path'
 import { UsageError } from '../../support/command-line.js'
 import { Interruption } from '../../support/interruption.js'
 import { paintFor } from '../../support/paint.js'
-import { computeCoverage } from './coverage.js'
 import { runInLanes } from './lanes.js'
 import type { BatchCommand } from './options.js'
 import { resolveSubject } from './plan-file.js'
 import { Progress } from './progress.js'
-import { formatBrokenRules, formatCoverage, formatFailure, formatReport } from './report.js'
+import { formatBrokenRules, formatFailure, formatReport } from './report.js'
 import { SeedProcess, type SeedProcessOptions } from './seed-process.js'
 import { countFaults, Tally } from './tally.js'
 
@@ -30,14 +29,11 @@ export async function runBatch(
   command: BatchCommand,
   options: SeedProcessOptions = {},
 ): Promise<number> {
-  const { from, seeds, jobs, minutes, coverage, workload } = command
+  const { from, seeds, jobs, minutes, workload } = command
   if (command.json !== undefined) checkWritable(command.json)
   const startMs = performance.now()
   const deadlineMs = minutes === undefined ? undefined : startMs + minutes * 60_000
-  const processes = Array.from(
-    { length: Math.min(jobs, seeds) },
-    () => new SeedProcess({ ...options, coverage }),
-  )
+  const processes = Array.from({ length: Math.min(jobs, seeds) }, () => new SeedProcess(options))
   const paint = paintFor(process.stdout)
   const progress = new Progress(process.stdout)
   const tally = new Tally()
@@ -69,14 +65,11 @@ export async function runBatch(
       },
     })
     progress.clear()
-    const ends = await Promise.all(processes.map((one) => one.end()))
     const wallMs = performance.now() - startMs
     const totals = tally.totals()
-    const folders = coverage ? computeCoverage(ends.flat()) : undefined
     process.stdout.write(
       formatReport(totals, wallMs, paint, isInterrupted()) + formatBrokenRules(tally.failures),
     )
-    if (folders !== undefined) process.stdout.write(formatCoverage(folders, command.misses))
     if (isInterrupted())
       process.stdout.write('interrupted: the report covers only completed runs\n')
     if (command.json !== undefined)
@@ -86,7 +79,6 @@ export async function runBatch(
         ...totals,
         wallMs,
         failures: tally.failures,
-        ...(folders === undefined ? {} : { coverage: folders }),
       })
     return interruption.exitCode ?? getExitCode(totals.passed, totals.failed)
   } finally {

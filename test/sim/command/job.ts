@@ -2,7 +2,6 @@
 
 import type { Plan } from '../plans/plan.js'
 import type { SimulationResult } from '../runs/run-types.js'
-import type { ScriptCoverage } from './precise-coverage.js'
 
 /** A run to execute. */
 export interface Job {
@@ -12,9 +11,6 @@ export interface Job {
   readonly trace?: { readonly file: string } | 'stdout'
 }
 
-/** Message to a worker: execute a run, or return the coverage before the process is stopped. */
-export type WorkerRequest = { readonly job: Job } | { readonly end: true }
-
 /** Resources used by a run. */
 export interface RunCost {
   readonly cpuMs: number
@@ -22,9 +18,8 @@ export interface RunCost {
   readonly memoryBytes: number
 }
 
-/** Message from a worker: that it is ready, the outcome of a run, or its coverage. */
-export type WorkerResponse =
-  { readonly ready: true } | JobOutcome | { readonly coverage: readonly ScriptCoverage[] }
+/** Message from a worker: that it is ready, or the outcome of a run. */
+export type WorkerResponse = { readonly ready: true } | JobOutcome
 
 /** Outcome of a run. */
 export interface JobOutcome {

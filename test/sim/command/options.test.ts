@@ -6,11 +6,11 @@ import { readOptions } from './options.js'
 
 describe('the command line', () => {
   test('runs the seeds 1 to 100 by default', () => {
-    expect(readOptions([])).toMatchObject({ kind: 'batch', from: 1, seeds: 100, coverage: false })
+    expect(readOptions([])).toMatchObject({ kind: 'batch', from: 1, seeds: 100 })
   })
 
   test('accepts all options of a batch', () => {
-    const argv = '--seeds 5000 --from 7 --jobs 3 --minutes 2.5 --json out.json --coverage-misses'
+    const argv = '--seeds 5000 --from 7 --jobs 3 --minutes 2.5 --json out.json'
     expect(readOptions(argv.split(' '))).toEqual({
       kind: 'batch',
       seeds: 5000,
@@ -18,8 +18,6 @@ describe('the command line', () => {
       jobs: 3,
       minutes: 2.5,
       json: 'out.json',
-      coverage: true,
-      misses: true,
     })
   })
 

@@ -36,10 +36,6 @@ export interface BatchCommand extends ExecutionLimits {
   readonly workload?: Workload
   readonly from: number
   readonly seeds: number
-  /** Whether to measure the branch coverage of the server. */
-  readonly coverage: boolean
-  /** Whether to print the branches that were not taken. */
-  readonly misses: boolean
   /** Path of the JSON report. */
   readonly json: string | undefined
 }
@@ -79,8 +75,6 @@ export const USAGE = `npm run sim -- [options]
     --jobs J             number of processes (default: ${availableParallelism()})
     --minutes M          start no new seeds after M minutes
     --json FILE          also write the report as JSON
-    --coverage           measure the branch coverage of the server
-    --coverage-misses    same, and print the branches that were not taken
 
   --seed S [--trace]     run one seed; --trace prints its event log
   --plan FILE [--trace]  run a stored plan
@@ -104,8 +98,6 @@ const FLAGS = {
   jobs: { type: 'string' },
   minutes: { type: 'string' },
   json: { type: 'string' },
-  coverage: { type: 'boolean', default: false },
-  'coverage-misses': { type: 'boolean', default: false },
   seed: { type: 'string' },
   trace: { type: 'boolean', default: false },
   plan: { type: 'string' },
@@ -119,7 +111,7 @@ const FLAGS = {
 /** Flags of each command. Other flags are usage errors. */
 const FLAGS_BY_COMMAND: Readonly<Record<Command['kind'], readonly string[]>> = {
   help: Object.keys(FLAGS),
-  batch: ['workload', 'seeds', 'from', 'jobs', 'minutes', 'json', 'coverage', 'coverage-misses'],
+  batch: ['workload', 'seeds', 'from', 'jobs', 'minutes', 'json'],
   one: ['workload', 'seed', 'plan', 'trace', 'canary'],
   'print-plan': ['workload', 'print-plan', 'seed', 'plan'],
   shrink: ['workload', 'shrink', 'jobs', 'minutes'],
@@ -178,8 +170,6 @@ export function readOptions(argv: readonly string[]): Command {
         kind,
         from,
         seeds: wholeNumber('seeds', values.seeds, SEEDS_DEFAULT, 1),
-        coverage: values.coverage || values['coverage-misses'],
-        misses: values['coverage-misses'],
         json: values.json,
         workload,
         ...limits,

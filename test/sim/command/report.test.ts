@@ -4,13 +4,7 @@ import { describe, expect, test } from '@jest/globals'
 import { paintFor } from '../../support/paint.js'
 import { createFailedResult, type JobOutcome } from './job.js'
 import { formatDuration, Progress } from './progress.js'
-import {
-  formatBrokenRules,
-  formatCoverage,
-  formatFailure,
-  formatReport,
-  getRerunCommand,
-} from './report.js'
+import { formatBrokenRules, formatFailure, formatReport, getRerunCommand } from './report.js'
 import { Tally } from './tally.js'
 
 const plain = paintFor({})
@@ -127,20 +121,6 @@ describe('a report', () => {
       'violated rules\n  liveness    2: 7 9\n  stale-read  1: 5\n',
     )
     expect(formatBrokenRules([])).toBe('')
-  })
-
-  test('shows the branch coverage by folder, and optionally the branches that were not taken', () => {
-    const misses = ['server/raft/raft.ts:7 else']
-    const folders = [
-      { folder: 'server/raft', branches: 4, taken: 3, assertions: 2, misses },
-      { folder: 'server/mvcc', branches: 4, taken: 4, assertions: 0, misses: [] },
-    ]
-    expect(formatCoverage(folders, false)).toMatch(
-      /server\/raft +75.0 % of 4 branches taken; 2 assert/,
-    )
-    expect(formatCoverage(folders, false)).toMatch(/together +87.5 % of 8 branches/)
-    expect(formatCoverage(folders, false)).not.toMatch(/raft.ts:7/)
-    expect(formatCoverage(folders, true)).toMatch(/not taken:\n {2}server\/raft\/raft.ts:7 else\n/)
   })
 })
 

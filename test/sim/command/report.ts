@@ -1,7 +1,6 @@
 /** Formats the report of a batch. */
 
 import type { Paint } from '../../support/paint.js'
-import { BRANCH_DEFINITION, type FolderCoverage } from './coverage.js'
 import type { Workload } from './options.js'
 import { countFaults, type Failure, type MaterialTotal, type Totals } from './tally.js'
 
@@ -110,22 +109,6 @@ export function formatReport(
   return `${verdict}\n${alignRows(rows)}${faultTable(totals.faults)}input of the checkers\n${alignRows(totals.material.map(formatMaterial))}`
 }
 
-/** Formats the coverage by folder, and optionally all missed branches. */
-export function formatCoverage(folders: readonly FolderCoverage[], withMisses: boolean): string {
-  const rows = folders.map(({ folder, branches, taken, assertions }): [string, string] => [
-    folder,
-    `${percent(taken, branches)} of ${branches} branches taken; ${assertions} assertions`,
-  ])
-  const sum = (pick: (folder: FolderCoverage) => number) =>
-    folders.reduce((all, folder) => all + pick(folder), 0)
-  const taken = sum((folder) => folder.taken)
-  const branches = sum((folder) => folder.branches)
-  rows.push(['together', `${percent(taken, branches)} of ${branches} branches taken`])
-  const misses = withMisses ? folders.flatMap((folder) => folder.misses) : []
-  const list = misses.length > 0 ? `not taken:\n${indentLines(misses)}\n` : ''
-  return `branches taken\n${alignRows(rows)}${indentLines(BRANCH_DEFINITION.split('\n'))}\n${list}`
-}
-
 function formatExemptions({ exemptSeeds, passed, failed }: Totals): string {
   const count = `${formatCount(exemptSeeds.length)} of ${formatCount(passed + failed)}`
   if (exemptSeeds.length === 0) return count
@@ -178,8 +161,4 @@ export function formatCount(value: number): string {
 
 function ratio(value: number, by: number): string {
   return by > 0 ? (value / by).toFixed(1) : '0.0'
-}
-
-function percent(part: number, whole: number): string {
-  return whole === 0 ? '100.0 %' : `${((100 * part) / whole).toFixed(1)} %`
 }

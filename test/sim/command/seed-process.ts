@@ -7,10 +7,8 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import type { Job, JobOutcome, WorkerRequest, WorkerResponse } from './job.js'
+import type { Job, JobOutcome, WorkerResponse } from './job.js'
 import { createFailedResult } from './job.js'
-import type { ScriptCoverage } from './precise-coverage.js'
-import { COVERAGE_FLAG } from './serve.js'
 import { WATCHDOG_MESSAGE } from './watchdog.js'
 
 /** Options for worker processes. */
@@ -21,8 +19,6 @@ export interface SeedProcessOptions {
   readonly execArgv?: readonly string[]
   /** Additional environment variables. */
   readonly env?: Readonly<Record<string, string>>
-  /** Whether to measure branch coverage. */
-  readonly coverage?: boolean
   /** A process that uses more memory is replaced after its run. Default 1.5 GiB. */
   readonly memoryBytesMax?: number
   /** Whether to print the standard output of the process. */
@@ -32,8 +28,6 @@ export interface SeedProcessOptions {
 const MEMORY_BYTES_MAX = 1.5 * 2 ** 30
 /** Timeout for the start of a process. */
 const START_TIMEOUT_MS = 60_000
-/** Timeout for getting the coverage from a process before it is stopped. */
-const END_TIMEOUT_MS = 30_000
 /** Maximum length of the stderr output that is kept. */
 const STDERR_CHARS_MAX = 2_000
 const WORKER = new URL('./worker.js', import.meta.url)
@@ -44,7 +38,6 @@ export class StartError extends Error {}
 /** Runs seeds in a child process. */
 export class SeedProcess {
   readonly #options: SeedProcessOptions
-  readonly #coverage: ScriptCoverage[] = []
   #child: ChildProcess | undefined
   /** The last output on stderr, for error messages. */
   #stderr = ''
@@ -64,31 +57,15 @@ export class SeedProcess {
     if (this.#isKilled) return undefined
     if (this.#child === undefined) await this.#start()
     if (this.#isKilled) return undefined
-    const response = await this.#request({ job })
+    const response = await this.#request(job)
     if (this.#isKilled) return undefined
     if (typeof response === 'string') return this.#createFailedOutcome(job)
     if (!('result' in response)) throw new Error('Unexpected response from the worker process')
-    if (response.cost.memoryBytes > (this.#options.memoryBytesMax ?? MEMORY_BYTES_MAX))
-      await this.end()
-    return response
-  }
-
-  /**
-   * Stops the process.
-   *
-   * @returns the coverage of all processes started so far; empty if it is not measured.
-   */
-  async end(): Promise<readonly ScriptCoverage[]> {
-    const child = this.#child
-    if (child === undefined || this.#isKilled) return this.#coverage
-    if (this.#options.coverage === true) {
-      const response = await this.#request({ end: true }, END_TIMEOUT_MS)
-      if (typeof response !== 'string' && 'coverage' in response)
-        this.#coverage.push(...response.coverage)
+    if (response.cost.memoryBytes > (this.#options.memoryBytesMax ?? MEMORY_BYTES_MAX)) {
+      this.#child?.kill('SIGKILL')
+      this.#child = undefined
     }
-    child.kill('SIGKILL')
-    this.#child = undefined
-    return this.#coverage
+    return response
   }
 
   /** Kills the process. Pending runs resolve with undefined. */
@@ -105,15 +82,15 @@ export class SeedProcess {
       throw new StartError(`The worker process failed to start: ${this.#getErrorOutput()}`)
   }
 
-  /** Sends a request. @returns the response, or `died` if the process exited or timed out. */
-  #request(request: WorkerRequest, timeoutMs?: number): Promise<WorkerResponse | 'died'> {
+  /** Sends a job. @returns the response, or `died` if the process exited. */
+  #request(job: Job): Promise<WorkerResponse | 'died'> {
     const child = this.#child
     if (child === undefined) throw new Error('The worker process is not running')
-    child.send(request, (error) => {
+    child.send(job, (error) => {
       // The channel is closed: the exit handler reports the reason.
       if (error !== null) child.kill('SIGKILL')
     })
-    return this.#waitForResponse(child, timeoutMs)
+    return this.#waitForResponse(child)
   }
 
   #waitForResponse(child: ChildProcess, timeoutMs?: number): Promise<WorkerResponse | 'died'> {
@@ -132,8 +109,8 @@ export class SeedProcess {
   }
 
   #fork(): ChildProcess {
-    const { program = WORKER, execArgv, env, coverage, printsTrace } = this.#options
-    const child = fork(fileURLToPath(program), coverage === true ? [COVERAGE_FLAG] : [], {
+    const { program = WORKER, execArgv, env, printsTrace } = this.#options
+    const child = fork(fileURLToPath(program), {
       execArgv: [...(execArgv ?? [])],
       env: { ...process.env, ...env },
       serialization: 'advanced',

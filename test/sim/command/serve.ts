@@ -7,9 +7,8 @@
 
 import type { Plan } from '../plans/plan.js'
 import type { SimulationOptions, SimulationResult } from '../runs/run-types.js'
-import type { Job, WorkerRequest, WorkerResponse } from './job.js'
+import type { Job, WorkerResponse } from './job.js'
 import { createFailedResult } from './job.js'
-import { startCoverage } from './precise-coverage.js'
 import { openTrace } from './trace.js'
 import { Watchdog } from './watchdog.js'
 
@@ -20,16 +19,13 @@ export interface SimulationModule {
   banGlobals(): void
 }
 
-/** Command-line argument that tells the process to measure coverage. */
-export const COVERAGE_FLAG = '--coverage'
-
 /** CPU time that one step may take. The checkers at the end of a run count as one step. */
 const STEP_CPU_MS_MAX = 300_000
 
 /**
  * Serves requests until the parent process kills this process or exits.
  *
- * @param open imports the module. Called after coverage has been enabled.
+ * @param open imports the module.
  * @param stepCpuMsMax CPU time without a step after which the process ends. Default 5 minutes.
  */
 export async function serve(
@@ -38,7 +34,6 @@ export async function serve(
 ): Promise<void> {
   const cpuUsage = process.cpuUsage.bind(process)
   const memoryUsage = process.memoryUsage.rss.bind(process.memoryUsage)
-  const coverage = process.argv.includes(COVERAGE_FLAG) ? startCoverage() : undefined
   const watchdog = new Watchdog(stepCpuMsMax)
   const simulation = await open()
   simulation.banGlobals()
@@ -46,10 +41,9 @@ export async function serve(
   // Ctrl-C signals the whole process group; the parent decides what to do.
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {})
   process.on('disconnect', () => process.exit(0))
-  process.on('message', (request: WorkerRequest) => {
-    if ('end' in request) return sendResponse({ coverage: coverage?.() ?? [] })
+  process.on('message', (job: Job) => {
     const before = cpuUsage()
-    void runJob(simulation, request.job, watchdog).then((result) => {
+    void runJob(simulation, job, watchdog).then((result) => {
       const { user, system } = cpuUsage(before)
       sendResponse({ result, cost: { cpuMs: (user + system) / 1000, memoryBytes: memoryUsage() } })
     })
