@@ -44,7 +44,14 @@ const TOOL_TESTS = [
   '**/test/raft/mistakes.*',
   '**/test/commands/npm-scripts.*',
 ]
-const skipped = process.env.TEST_DEPTH === 'full' ? [] : TOOL_TESTS.map((glob) => `!${glob}`)
+/** Tests with other people's programs, which are slow to install or to build. Likewise. */
+const FOREIGN_TESTS = [
+  '**/test/compat/clients.*',
+  '**/test/platforms/windows.*',
+  '**/test/platforms/guide/nextjs.*',
+]
+const skipped =
+  process.env.TEST_DEPTH === 'full' ? [] : [...TOOL_TESTS, ...FOREIGN_TESTS].map((one) => `!${one}`)
 
 export default {
   projects: [

@@ -19,10 +19,12 @@ start() {
 
 # Programs that tests run, and their Debian packages. Outside of CI, tests skip without them.
 programs=(etcd etcdctl openssl protoc curl script prometheus promtool systemd-analyze python3 zsh fish
-  wine chromium-headless-shell nginx haproxy ip nft sshd ssh sudo psql tini)
+  chromium-headless-shell nginx haproxy ip nft sshd ssh sudo psql tini)
 packages=(etcd-server etcd-client openssl protobuf-compiler libprotobuf-dev curl bsdutils procps prometheus
-  systemd python3 zsh fish wine wine64 chromium-headless-shell fonts-dejavu-core nginx libnginx-mod-stream
+  systemd python3 zsh fish chromium-headless-shell fonts-dejavu-core nginx libnginx-mod-stream
   haproxy iproute2 nftables openssh-server sudo postgresql tini)
+is_full() { [ "${TEST_DEPTH:-}" = full ]; }
+is_full && programs+=(wine) && packages+=(wine wine64)
 install_packages() {
   export DEBIAN_FRONTEND=noninteractive
   local install=(apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-unsafe-io)
@@ -65,13 +67,15 @@ install_npm() {
 }
 bin=node_modules/.bin
 start 'the oldest Node' OLDEST_NODE="$tools/node/$bin/node" install_npm node
-start 'Node for Windows' WINDOWS_MODULES="$tools/windows/node_modules" install_npm windows --force --ignore-scripts
 start Deno DENO_BIN="$tools/deno/$bin/deno" install_npm deno
 start Bun BUN_BIN="$tools/bun/$bin/bun" install_npm bun
 start 'npm 12' NPM12_BIN="$tools/npm/$bin/npm" install_npm npm
-start pnpm PNPM_BIN="$tools/pnpm/$bin/pnpm" install_npm pnpm
-start Yarn YARN4_BIN="$tools/yarn/$bin/yarn" install_npm yarn
-start Next.js NEXTJS_DIR="$tools/nextjs" install_npm nextjs
+if is_full; then
+  start 'Node for Windows' WINDOWS_MODULES="$tools/windows/node_modules" install_npm windows --force --ignore-scripts
+  start pnpm PNPM_BIN="$tools/pnpm/$bin/pnpm" install_npm pnpm
+  start Yarn YARN4_BIN="$tools/yarn/$bin/yarn" install_npm yarn
+  start Next.js NEXTJS_DIR="$tools/nextjs" install_npm nextjs
+fi
 for major in 10 11 12; do
   [ -n "${NESTJS_DIR:-}" ] || start "NestJS $major" NESTJS_DIR="$tools/nestjs" install_npm "nestjs/$major"
 done

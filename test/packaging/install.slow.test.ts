@@ -12,7 +12,7 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { basename, delimiter, dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
-import { sampleCases } from '../support/depth.js'
+import { byDepth, sampleCases } from '../support/depth.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { getRegistryEnvironment } from '../support/processes/environment.js'
@@ -33,6 +33,7 @@ const MANAGERS = {
   yarn: findTool('yarn4', 'YARN4_BIN'),
 }
 type Manager = keyof typeof MANAGERS
+const OTHER_MANAGERS = byDepth<Manager[]>([], ['pnpm', 'yarn'])
 
 const TEST_TOOLS = [
   ...['jest@30.5.2', 'ts-jest@29.4.15', 'typescript@5.9.3', 'vitest@4.1.12'],
@@ -291,7 +292,7 @@ describeWithTools(REGISTRY, 'installing', () => {
       }))
   })
 
-  for (const manager of ['pnpm', 'yarn'] as const)
+  for (const manager of OTHER_MANAGERS)
     testWithTools({ [manager]: MANAGERS[manager] }, `conclave with ${manager}`, async () => {
       const at = await install(manager, 'conclave')
       expect(await runIn(at, manager, LOCKS_ON_DISK, 'data')).toBe('locked\n')
@@ -306,7 +307,7 @@ describeWithTools(REGISTRY, 'installing', () => {
     })
     afterAll(() => cluster?.stop())
 
-    for (const manager of ['npm', 'pnpm', 'yarn'] as const)
+    for (const manager of ['npm' as const, ...OTHER_MANAGERS])
       testWithTools({ [manager]: MANAGERS[manager] }, `takes a lock with ${manager}`, async () => {
         const at = manager === 'npm' ? withNpm : await install(manager, 'conclave-client')
         expect(await runIn(at, manager, LOCKS_WITH_CLIENT, cluster.endpoints[0]!)).toBe('locked\n')
