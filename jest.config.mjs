@@ -4,6 +4,7 @@
 const FOLDERS = [
   'client',
   'recipes',
+  'doctor',
   'dashboard',
   'server',
   'cli',

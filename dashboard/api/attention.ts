@@ -1,7 +1,7 @@
 /** Queries for the overview: which jobs, queues, locks and members need attention. */
 
-import { checkRecipes, type RecipeCheck } from '../../recipes/inspect/checks/recipe-checks.js'
-import type { Finding, Report } from '../../recipes/inspect/checks/report.js'
+import { checkRecipes, type RecipeCheck } from '../../doctor/recipe-checks.js'
+import type { Finding, Report } from '../../doctor/report.js'
 import { readClusterReport } from './cluster-report.js'
 import { type Context, toPage } from './context.js'
 import type { Params } from './params.js'

@@ -5,8 +5,8 @@
 
 import type { Client } from '../../client/index.js'
 import { sleep } from '../../client/internal.js'
-import { checkCluster } from '../../recipes/inspect/checks/cluster-checks.js'
-import { CLUSTER_CHECKS, createReport, type Report } from '../../recipes/inspect/checks/report.js'
+import { checkCluster } from '../../doctor/cluster-checks.js'
+import { CLUSTER_CHECKS, createReport, type Report } from '../../doctor/report.js'
 import { getSurveyor } from './cluster-survey.js'
 
 /** How long a report is used. Members come back without a change of any status, so those are shorter. */

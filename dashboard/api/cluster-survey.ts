@@ -5,16 +5,13 @@
 
 import type { Client, RequestOptions } from '../../client/index.js'
 import { Cluster } from '../../client/internal.js'
-import {
-  type EndpointReading,
-  hasCommitted,
-} from '../../recipes/inspect/checks/endpoint-reading.js'
+import { type EndpointReading, hasCommitted } from '../../doctor/endpoint-reading.js'
 import {
   type ListedMember,
   type Survey,
   type SurveyOptions,
   surveyCluster,
-} from '../../recipes/inspect/checks/survey.js'
+} from '../../doctor/survey.js'
 
 /** A member that takes longer counts as unreachable, or as committing no writes. */
 const BRIEF_TIMEOUT_MS = 2_000

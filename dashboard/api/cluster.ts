@@ -2,15 +2,15 @@
 
 import { type Alarm, ConclaveError } from '../../client/index.js'
 import { describeValue, invalidArgument, messageOf } from '../../client/internal.js'
-import { isRefusal } from '../../recipes/inspect/checks/auth-state.js'
+import { isRefusal } from '../../doctor/auth-state.js'
 import {
   countTolerated,
   findWriteFailure,
   judgeMember,
   judgeQuorum,
   listAlarms,
-} from '../../recipes/inspect/checks/health.js'
-import type { Survey, SurveyedMember } from '../../recipes/inspect/checks/survey.js'
+} from '../../doctor/health.js'
+import type { Survey, SurveyedMember } from '../../doctor/survey.js'
 import { getSurveyor } from './cluster-survey.js'
 import type { Context } from './context.js'
 import type { Params } from './params.js'

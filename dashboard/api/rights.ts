@@ -1,8 +1,8 @@
 /** Finds what a visitor may change, so that the page can hide the other buttons. */
 
 import { ConclaveError } from '../../client/index.js'
+import { readAuthEnabled } from '../../doctor/auth-state.js'
 import { hasCode } from '../../recipes/core/errors.js'
-import { readAuthEnabled } from '../../recipes/inspect/checks/auth-state.js'
 import { listGrantedSpans, type Span } from '../../recipes/inspect/key-spans.js'
 import type { Context } from './context.js'
 

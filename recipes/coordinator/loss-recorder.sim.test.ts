@@ -1,10 +1,10 @@
 /** Losses reach the log and "Needs attention", on a simulated cluster. */
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { checkRecipes } from '../../doctor/recipe-checks.js'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
 import type { Loss } from '../core/losses/loss.js'
 import { reportBlock, reportLoss } from '../core/losses/loss-reports.js'
-import { checkRecipes } from '../inspect/checks/recipe-checks.js'
 import { Inspector } from '../inspect/inspector.js'
 
 let sim: CoordinatorSimulation

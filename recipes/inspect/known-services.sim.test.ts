@@ -2,10 +2,10 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
+import { checkRecipes } from '../../doctor/recipe-checks.js'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
 import { UsersSimulation } from '../../test/support/simulated-cluster/users-simulation.js'
 import { Coordinator, Inspector, Registry } from '../index.js'
-import { checkRecipes } from './checks/recipe-checks.js'
 import { listWork } from './instance-work.js'
 import { listWorkers } from './known-services.js'
 import { Reader, toBatches } from './reader.js'

@@ -5,7 +5,16 @@ import { dirname, join } from 'node:path/posix'
 import { expect, test } from '@jest/globals'
 import { pagesIn } from '../support/docs/pages.js'
 
-const SOURCE_FOLDERS = ['cli', 'client', 'dashboard', 'deploy', 'recipes', 'server', 'testing']
+const SOURCE_FOLDERS = [
+  'cli',
+  'client',
+  'dashboard',
+  'deploy',
+  'doctor',
+  'recipes',
+  'server',
+  'testing',
+]
 const MANUAL = ['CONTRIBUTING.md', 'SECURITY.md', ...pagesIn('docs')]
 
 const readProse = (page: string): string =>

@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { type Client, op } from '../../client/index.js'
+import { checkRecipes } from '../../doctor/recipe-checks.js'
 import { Coordinator, Inspector, type ServiceSummary, Topic } from '../../recipes/index.js'
-import { checkRecipes } from '../../recipes/inspect/checks/recipe-checks.js'
 import { toBatches } from '../../recipes/inspect/reader.js'
 import { formatRevision } from '../../recipes/pubsub/topic-store.js'
 import { type Cluster, startCluster } from '../../server/index.js'

@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from '@jest/globals'
-import type { Report } from '../../recipes/inspect/checks/report.js'
+import type { Report } from '../../doctor/report.js'
 import { OUR_COMMAND, type ServerProgram, waitFor } from '../support/processes/process-cluster.js'
 import type { CommandResult } from '../support/tools/command-run.js'
 import { runInProcess } from '../support/tools/own-command.js'

@@ -45,7 +45,7 @@ const EMITTERS: Record<string, (client: Client) => Emitter> = {
 /** Returns the names and bodies of the exported interfaces whose name ends with `suffix`. */
 function findInterfaces(suffix: string): { name: string; body: string }[] {
   const pattern = new RegExp(`^export interface (\\w*(?:${suffix}))\\b([^]*?)^\\}`, 'gm')
-  return ['client', 'recipes']
+  return ['client', 'recipes', 'doctor']
     .flatMap((folder) =>
       readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((path) => `${folder}/${path}`),
     )

@@ -6,7 +6,7 @@ import { expect, test } from '@jest/globals'
 
 /** The code of every source file without its comments, by path. */
 const SOURCES = new Map(
-  ['client', 'recipes']
+  ['client', 'recipes', 'doctor']
     .flatMap((folder) =>
       readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((path) =>
         join(folder, path.replaceAll('\\', '/')),

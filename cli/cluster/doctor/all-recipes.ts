@@ -5,14 +5,14 @@ import {
   checkRecipes,
   findClusterOffsetMs,
   hasCommitted,
-  Inspector,
   isLoginRefusal,
   listReadings,
   type Outcome,
   RECIPE_CHECKS,
   type RecipeCheck,
   type Survey,
-} from '../../../recipes/internal.js'
+} from '../../../doctor/internal.js'
+import { Inspector } from '../../../recipes/internal.js'
 import { toCliError } from '../../core/cli-error.js'
 import type { Connector } from './connector.js'
 

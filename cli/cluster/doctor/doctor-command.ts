@@ -6,7 +6,6 @@ import { escapeText } from '../../../client/host/text/escape-text.js'
 import {
   CLUSTER_CHECKS,
   checkCluster,
-  checkName,
   createReport,
   type Finding,
   findClusterOffsetMs,
@@ -14,7 +13,8 @@ import {
   RECIPE_CHECKS,
   type Survey,
   surveyCluster,
-} from '../../../recipes/internal.js'
+} from '../../../doctor/internal.js'
+import { checkName } from '../../../recipes/internal.js'
 import type { CliContext } from '../../core/cli-context.js'
 import { badArguments, CliError, ExitCode, unsupportedFormat } from '../../core/cli-error.js'
 import type { GlobalOptions } from '../../core/flags/global-options.js'

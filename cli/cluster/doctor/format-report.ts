@@ -1,6 +1,7 @@
 /** Formats the report of `conclave doctor` for a terminal. */
 
-import { countOf, type Report } from '../../../recipes/internal.js'
+import type { Report } from '../../../doctor/internal.js'
+import { countOf } from '../../../recipes/internal.js'
 
 /** Further findings of a check get one line each. */
 const EXPLAINED_MAX = 20

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import type { TlsSettings } from '../../../client/index.js'
-import { AUTHORITY_REMEDY, checkExpiry, type Outcome } from '../../../recipes/internal.js'
+import { AUTHORITY_REMEDY, checkExpiry, type Outcome } from '../../../doctor/internal.js'
 import { readHolderName } from '../../../server/host/tls/connection-report.js'
 import { readValidities } from '../../../server/host/tls/expiry.js'
 

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals'
-import type { Report } from '../../../recipes/internal.js'
+import type { Report } from '../../../doctor/internal.js'
 import { findFreePorts } from '../../../server/host/network/free-port.js'
 import { type Server, startServer } from '../../../server/start-server.js'
 import { cleanups } from '../../../test/support/cleanups.js'

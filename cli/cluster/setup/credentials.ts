@@ -7,7 +7,8 @@
 
 import { resolve } from 'node:path'
 import type { Client, Permission } from '../../../client/index.js'
-import { checkName, checkSegment, hasCode, readUsers } from '../../../recipes/internal.js'
+import { readUsers } from '../../../doctor/internal.js'
+import { checkName, checkSegment, hasCode } from '../../../recipes/internal.js'
 import type { CliContext } from '../../core/cli-context.js'
 import { badArguments, CliError, ExitCode, toCliError } from '../../core/cli-error.js'
 import { withFileErrors } from '../snapshot/file-errors.js'

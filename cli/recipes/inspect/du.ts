@@ -2,7 +2,8 @@
 
 import type { Client, KeyValue } from '../../../client/index.js'
 import { prefixEnd } from '../../../client/kv/range.js'
-import { countOf, hasCode, readUsers } from '../../../recipes/internal.js'
+import { readUsers } from '../../../doctor/internal.js'
+import { countOf, hasCode } from '../../../recipes/internal.js'
 import { formatByteSize } from '../../core/output/byte-size.js'
 import type { Inspection } from './inspection.js'
 import { PrefixSizes } from './prefix-sizes.js'

@@ -5,6 +5,7 @@
  */
 
 import { messageOf, sleep } from '../../../client/internal.js'
+import { isRefusal } from '../../../doctor/internal.js'
 import {
   checkCoordinatorOptions,
   checkOwn,
@@ -14,7 +15,6 @@ import {
   type HealthCheck,
   hostPort,
   type Instance,
-  isRefusal,
   type Registration,
   Registry,
   sidecarHttpCheck,

@@ -3,12 +3,12 @@
 import { isIP } from 'node:net'
 import type { Cache, Keyspace, KeyValue } from '../../../client/index.js'
 import { messageOf, sleep } from '../../../client/internal.js'
+import { isRefusal } from '../../../doctor/internal.js'
 import {
   FailureReporter,
   findAddressProblem,
   type Instance,
   InstanceChecks,
-  isRefusal,
   KnownInstances,
   readInstance,
   resolveProtection,

@@ -8,9 +8,9 @@
 
 import { type Cache, compare, type Op, op } from '../../../client/index.js'
 import { nextTurn } from '../../../client/internal.js'
+import { isRefusal } from '../../../doctor/internal.js'
 import {
   encodeName,
-  isRefusal,
   type Lock,
   LostError,
   Mutex,

@@ -7,11 +7,11 @@
  */
 
 import { expect } from '@jest/globals'
+import { findJobProblems } from '../../../doctor/job-checks.js'
 import type { JobRecord } from '../../../recipes/cron/store/job.js'
 import { toRowId } from '../../../recipes/cron/store/rows.js'
 import { computeStartMs } from '../../../recipes/cron/store/ticks.js'
 import { type Coordinator, Cron, Inspector, type RunContext } from '../../../recipes/index.js'
-import { findJobProblems } from '../../../recipes/inspect/checks/job-checks.js'
 import { CoordinatorSimulation } from '../../support/simulated-cluster/coordinator-simulation.js'
 import type { Worker } from '../../support/simulated-cluster/recipe-simulation.js'
 import { type InstanceModel, JobModel, listTicks, type Row } from './model.js'

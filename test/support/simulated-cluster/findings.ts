@@ -1,7 +1,8 @@
 /** Reads what `conclave doctor` says about the recipes of a cluster. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { checkRecipes, type Finding, Inspector, RECIPE_CHECKS } from '../../../recipes/internal.js'
+import { checkRecipes, type Finding, RECIPE_CHECKS } from '../../../doctor/internal.js'
+import { Inspector } from '../../../recipes/internal.js'
 
 /** Returns the findings of all checks of recipes. */
 export async function readFindings(client: Keyspace): Promise<Finding[]> {

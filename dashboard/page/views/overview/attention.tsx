@@ -1,7 +1,7 @@
 /** The list of what needs attention, most urgent first, and how much has been checked. */
 
 import { useSignal } from '@preact/signals'
-import type { Finding } from '../../../../recipes/inspect/checks/report.js'
+import type { Finding } from '../../../../doctor/report.js'
 import { Badge, Muted, Name, NameLink } from '../../components/inline.js'
 import { Callout, Card, Loaded } from '../../components/layout.js'
 import { Table } from '../../components/table.js'

@@ -1,7 +1,7 @@
 /** Reads what each user has, and which members apply limits. */
 
-import type { Client, MemberStatus, RequestOptions } from '../../../client/index.js'
-import { Maintenance, type UserUsage } from '../../../client/internal.js'
+import type { Client, MemberStatus, RequestOptions } from '../client/index.js'
+import { Maintenance, type UserUsage } from '../client/internal.js'
 import type { EndpointReading } from './endpoint-reading.js'
 
 interface AskedMember {

@@ -3,7 +3,7 @@
  * A member works if a write that was sent through it has committed.
  */
 
-import { hasCode } from '../../core/errors.js'
+import { hasCode } from '../recipes/core/errors.js'
 import { isRefusal } from './auth-state.js'
 import { type EndpointReading, hasCommitted, parseMemberId } from './endpoint-reading.js'
 import type { Survey, SurveyedMember } from './survey.js'

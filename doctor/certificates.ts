@@ -1,8 +1,8 @@
 /** Checks certificates for their expiry. */
 
-import { formatDate } from '../../../client/internal.js'
-import { hasCode } from '../../core/errors.js'
-import { formatWhen } from '../wording.js'
+import { formatDate } from '../client/internal.js'
+import { hasCode } from '../recipes/core/errors.js'
+import { formatWhen } from '../recipes/inspect/wording.js'
 import { usesTls } from './addresses.js'
 import type { EndpointReading } from './endpoint-reading.js'
 import { listMissing } from './missing-metrics.js'

@@ -1,6 +1,6 @@
 /** Compares and classifies the addresses of members. */
 
-import { parseEndpoint } from '../../../client/internal.js'
+import { parseEndpoint } from '../client/internal.js'
 
 function parse(address: string) {
   try {

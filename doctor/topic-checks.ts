@@ -1,18 +1,18 @@
 /** Reports the cursors of topics that are far behind, and so take up space or have lost messages. */
 
-import type { KeyValue } from '../../../client/index.js'
-import { DEFAULT_RETENTION } from '../../pubsub/retention.js'
+import type { KeyValue } from '../client/index.js'
+import { Catalog } from '../recipes/inspect/catalog.js'
+import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
+import { COUNT, Reader } from '../recipes/inspect/reader.js'
+import { createValueTest, type Recognize, searchPaths } from '../recipes/inspect/search.js'
+import { DEFAULT_RETENTION } from '../recipes/pubsub/retention.js'
 import {
   findCursorStart,
   formatRevision,
   parseFloor,
   parseRevision,
   TopicStore,
-} from '../../pubsub/topic-store.js'
-import { Catalog } from '../catalog.js'
-import type { InspectListOptions, Inspector } from '../inspector.js'
-import { COUNT, Reader } from '../reader.js'
-import { createValueTest, type Recognize, searchPaths } from '../search.js'
+} from '../recipes/pubsub/topic-store.js'
 import type { Finding } from './report.js'
 
 /** Upper bound on the topics of one page, and on the cursors that one read returns. */

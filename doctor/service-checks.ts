@@ -1,9 +1,13 @@
 /** Reports the known services that lack instances. */
 
-import { take, toListed } from '../catalog.js'
-import type { InspectListOptions, Inspector } from '../inspector.js'
-import { type KnownService, readKnownServices, searchKnownNames } from '../known-services.js'
-import { Reader } from '../reader.js'
+import { take, toListed } from '../recipes/inspect/catalog.js'
+import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
+import {
+  type KnownService,
+  readKnownServices,
+  searchKnownNames,
+} from '../recipes/inspect/known-services.js'
+import { Reader } from '../recipes/inspect/reader.js'
 import type { Finding } from './report.js'
 
 /** Default of the upper bound on the services of one page. */

@@ -1,6 +1,6 @@
 /** Checks what protects the data: backups and authentication. */
 
-import { formatSpan } from '../wording.js'
+import { formatSpan } from '../recipes/inspect/wording.js'
 import { isLoopback, usesTls } from './addresses.js'
 import type { Metrics } from './endpoint-reading.js'
 import { listMissing } from './missing-metrics.js'

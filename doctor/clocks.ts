@@ -1,6 +1,6 @@
 /** Compares the members' wall clocks with each other. This machine's clock only connects the readings. */
 
-import { formatSpan } from '../wording.js'
+import { formatSpan } from '../recipes/inspect/wording.js'
 import { listMissing } from './missing-metrics.js'
 import type { Outcome } from './report.js'
 import type { SurveyedMember } from './survey.js'

@@ -1,7 +1,7 @@
 /** Reads the status and the metrics of one endpoint. */
 
-import type { Client, MemberStatus, RequestOptions } from '../../../client/index.js'
-import { type EndpointProbe, messageOf } from '../../../client/internal.js'
+import type { Client, MemberStatus, RequestOptions } from '../client/index.js'
+import { type EndpointProbe, messageOf } from '../client/internal.js'
 
 type Sample = Awaited<ReturnType<EndpointProbe['readMetrics']>>[number]
 type Alarms = Awaited<ReturnType<EndpointProbe['commitWrite']>>

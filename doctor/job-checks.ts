@@ -1,11 +1,11 @@
 /** Says why the work of a job has not happened. */
 
-import { formatDate } from '../../../client/internal.js'
-import { DROP_CAUSES } from '../../cron/store/dropped-ticks.js'
-import type { RunOutcome } from '../../cron/store/records.js'
-import { toRowId } from '../../cron/store/rows.js'
-import type { JobSummary } from '../summaries.js'
-import { countOf, describeDropped, formatSpan } from '../wording.js'
+import { formatDate } from '../client/internal.js'
+import { DROP_CAUSES } from '../recipes/cron/store/dropped-ticks.js'
+import type { RunOutcome } from '../recipes/cron/store/records.js'
+import { toRowId } from '../recipes/cron/store/rows.js'
+import type { JobSummary } from '../recipes/inspect/summaries.js'
+import { countOf, describeDropped, formatSpan } from '../recipes/inspect/wording.js'
 import type { Verdict } from './report.js'
 
 /** A run that holds up ticks seems to hang after ten times the last one's duration, and this. */

@@ -1,6 +1,6 @@
 /** Finds an etcd that does not compact, which is its default. A conclave leader compacts by itself. */
 
-import { countOf, formatSpan } from '../wording.js'
+import { countOf, formatSpan } from '../recipes/inspect/wording.js'
 import type { Metrics } from './endpoint-reading.js'
 import type { Outcome } from './report.js'
 import type { Survey } from './survey.js'

@@ -1,9 +1,9 @@
 /** Finds locks that are held for too long, and elections that no candidate can win. */
 
-import { listTerms } from '../lock-history.js'
-import type { Reader } from '../reader.js'
-import type { LockSummary } from '../summaries.js'
-import { countOf, formatSpan } from '../wording.js'
+import { listTerms } from '../recipes/inspect/lock-history.js'
+import type { Reader } from '../recipes/inspect/reader.js'
+import type { LockSummary } from '../recipes/inspect/summaries.js'
+import { countOf, formatSpan } from '../recipes/inspect/wording.js'
 import type { Verdict } from './report.js'
 
 const OLD_LOCK_MS = 5 * 60_000

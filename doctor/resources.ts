@@ -1,6 +1,6 @@
 /** Checks the members' space, disks and versions. */
 
-import { countOf } from '../wording.js'
+import { countOf } from '../recipes/inspect/wording.js'
 import type { Metrics } from './endpoint-reading.js'
 import { listMissing } from './missing-metrics.js'
 import type { Outcome } from './report.js'

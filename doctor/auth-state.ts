@@ -1,8 +1,8 @@
 /** Finds out whether a cluster has authentication enabled. */
 
-import type { Client, RequestOptions } from '../../../client/index.js'
-import { Auth } from '../../../client/internal.js'
-import { hasCode } from '../../core/errors.js'
+import type { Client, RequestOptions } from '../client/index.js'
+import { Auth } from '../client/internal.js'
+import { hasCode } from '../recipes/core/errors.js'
 
 /** Asks the cluster. That a call succeeds proves nothing: a client certificate may name a user. */
 export async function readAuthEnabled(client: Client, request: RequestOptions): Promise<boolean> {

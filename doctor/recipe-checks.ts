@@ -1,9 +1,9 @@
 /** Checks jobs, queues, topics, locks, leaders, services and lost work, one page at a time. */
 
-import type { InspectListOptions, Inspector } from '../inspector.js'
-import { Reader } from '../reader.js'
-import type { InspectorPage, QueueSummary } from '../summaries.js'
-import { countOf, formatSpan } from '../wording.js'
+import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
+import { Reader } from '../recipes/inspect/reader.js'
+import type { InspectorPage, QueueSummary } from '../recipes/inspect/summaries.js'
+import { countOf, formatSpan } from '../recipes/inspect/wording.js'
 import { findJobProblems } from './job-checks.js'
 import { checkElection, checkLock, readUsualHolds } from './lock-checks.js'
 import { checkLosses } from './losses.js'

@@ -1,6 +1,6 @@
 /** Checks what each user has against the user's limits. */
 
-import { LIMIT_NAMES, type UserUsage } from '../../../client/internal.js'
+import { LIMIT_NAMES, type UserUsage } from '../client/internal.js'
 import type { Outcome } from './report.js'
 import type { Survey } from './survey.js'
 

@@ -1,12 +1,12 @@
 /** Reports the work that the instances of services say they cannot do. */
 
-import { formatFailure } from '../../core/failure-record.js'
-import type { Problem } from '../../core/problems.js'
-import { spellPath } from '../catalog.js'
-import type { InspectListOptions, Inspector } from '../inspector.js'
-import { readProblems, type SharedProblem } from '../problems.js'
-import { Reader } from '../reader.js'
-import { countOf, formatSpan } from '../wording.js'
+import { formatFailure } from '../recipes/core/failure-record.js'
+import type { Problem } from '../recipes/core/problems.js'
+import { spellPath } from '../recipes/inspect/catalog.js'
+import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
+import { readProblems, type SharedProblem } from '../recipes/inspect/problems.js'
+import { Reader } from '../recipes/inspect/reader.js'
+import { countOf, formatSpan } from '../recipes/inspect/wording.js'
 import type { Finding } from './report.js'
 
 /** A leader's callback counts as failing from this many failures in a row. */

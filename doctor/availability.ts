@@ -1,7 +1,7 @@
 /** Checks the way to the cluster, its quorum, its members and its alarms. */
 
-import { messageOf } from '../../../client/internal.js'
-import { hasCode } from '../../core/errors.js'
+import { messageOf } from '../client/internal.js'
+import { hasCode } from '../recipes/core/errors.js'
 import { isUnixSocket } from './addresses.js'
 import { isLoginRefusal, isRefusal } from './auth-state.js'
 import { hasExpiredCertificate } from './certificates.js'

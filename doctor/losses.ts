@@ -5,13 +5,13 @@ import {
   parseLossRecord,
   RECORDS_MAX,
   toLossFolder,
-} from '../../coordinator/loss-record.js'
-import { explainLoss, LOSS_NOUNS } from '../../core/losses/loss.js'
-import { spellPath, take, toListed } from '../catalog.js'
-import type { InspectListOptions, Inspector } from '../inspector.js'
-import { Reader } from '../reader.js'
-import { searchServices } from '../service-search.js'
-import { formatWhen } from '../wording.js'
+} from '../recipes/coordinator/loss-record.js'
+import { explainLoss, LOSS_NOUNS } from '../recipes/core/losses/loss.js'
+import { spellPath, take, toListed } from '../recipes/inspect/catalog.js'
+import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
+import { Reader } from '../recipes/inspect/reader.js'
+import { searchServices } from '../recipes/inspect/service-search.js'
+import { formatWhen } from '../recipes/inspect/wording.js'
 import type { Finding } from './report.js'
 
 /** Upper bound on the services of one page, and on the samples for each. */

@@ -4,9 +4,9 @@
  * need neither a login nor a quorum, so they stand in for every response that is missing.
  */
 
-import type { Client, MemberStatus, RequestOptions } from '../../../client/index.js'
-import type { EndpointProbe } from '../../../client/internal.js'
-import { hasCode } from '../../core/errors.js'
+import type { Client, MemberStatus, RequestOptions } from '../client/index.js'
+import type { EndpointProbe } from '../client/internal.js'
+import { hasCode } from '../recipes/core/errors.js'
 import { isAmong, isLoopback, usesTls } from './addresses.js'
 import { isRefusal, readAuthEnabled } from './auth-state.js'
 import {
