@@ -22,7 +22,10 @@ export interface StoredRow<Row = RunRecord | DroppedRow> {
   readonly revision: number
 }
 
-type Run = Pick<RunRecord, 'run' | 'lane' | 'cause' | 'scheduledMs' | 'dataDigest'>
+/** The published types hide `RunRecord.dataDigest`, so it cannot be picked. */
+interface Run extends Pick<RunRecord, 'run' | 'lane' | 'cause' | 'scheduledMs'> {
+  readonly dataDigest?: string | undefined
+}
 
 /** Upper bounds on the runs and marks that are read for some rows. */
 const RUNS_MAX = 2_000
