@@ -62,7 +62,11 @@ describeWithTools({ openssl }, 'a secured cluster', () => {
 
   function reissue(name: string, days: Days): void {
     authority.issue(name, days)
-    cleanups.push(() => authority.issue(name))
+    cleanups.push(async () => {
+      authority.issue(name)
+      // Members report a client's certificate until they have seen its connection end.
+      if (name === 'root') await waitFor('no finding', async () => (await ask()).code === 0)
+    })
   }
 
   beforeAll(async () => {
