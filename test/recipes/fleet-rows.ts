@@ -39,7 +39,9 @@ const hold = (lock: { using(work: () => Promise<void>): Promise<unknown> }, { cl
 
 /** Starts an instance of a service with five jobs. */
 async function startInstance(client: Client) {
-  const app = new recipes.Coordinator({ client, service: 'x' })
+  // The names decide where jobs run, and so what they cost. The default name has no seed.
+  const instance = `i${client.random.next()}`
+  const app = new recipes.Coordinator({ client, service: 'x', instance })
   const schedule = (job: string) => app.schedule(job, '0 6 29 2 *', nothing)
   for (const job of ['poll', 'invoices', 'reports', 'cleanup']) await schedule(job)
   return { app, cron: await schedule('sweep') }
