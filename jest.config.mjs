@@ -48,7 +48,7 @@ const TOOL_TESTS = [
 /** Tests with other people's programs, which are slow to install or to build. Likewise. */
 const FOREIGN_TESTS = [
   '**/test/compat/clients.*',
-  '**/test/platforms/{windows,yarn}.*',
+  '**/test/platforms/yarn.*',
   '**/test/platforms/guide/nextjs.*',
 ]
 const skipped =

@@ -24,7 +24,6 @@ packages=(etcd-server etcd-client openssl protobuf-compiler libprotobuf-dev curl
   systemd python3 zsh fish chromium-headless-shell fonts-dejavu-core nginx libnginx-mod-stream
   haproxy iproute2 nftables openssh-server sudo postgresql tini)
 is_full() { [ "${TEST_DEPTH:-}" = full ]; }
-is_full && programs+=(wine) && packages+=(wine wine64)
 install_packages() {
   export DEBIAN_FRONTEND=noninteractive
   local install=(apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-unsafe-io)
@@ -71,7 +70,6 @@ start Deno DENO_BIN="$tools/deno/$bin/deno" install_npm deno
 start Bun BUN_BIN="$tools/bun/$bin/bun" install_npm bun
 start 'npm 12' NPM12_BIN="$tools/npm/$bin/npm" install_npm npm
 if is_full; then
-  start 'Node for Windows' WINDOWS_MODULES="$tools/windows/node_modules" install_npm windows --force --ignore-scripts
   start pnpm PNPM_BIN="$tools/pnpm/$bin/pnpm" install_npm pnpm
   start Yarn YARN4_BIN="$tools/yarn/$bin/yarn" install_npm yarn
   start Next.js NEXTJS_DIR="$tools/nextjs" install_npm nextjs

@@ -1,6 +1,5 @@
 /** An open LMDB file, with one named LMDB database per table. */
 
-import { truncate } from 'node:fs/promises'
 import type { RootDatabase, Database as Store, Transaction } from 'lmdb'
 import { ConclaveError } from '../../../client/errors.js'
 import { allocate, copyBytes } from '../../../client/wire/allocate.js'
@@ -61,13 +60,11 @@ export async function openLmdbDatabase(
   for (const map of maps) {
     let root: Root | undefined
     try {
-      const mapped = { ...options, mapSize: map.bytes, remapChunks: map.isChunked === true }
-      if (map.isChunked) {
-        // LMDB initializes only an empty file.
-        await open(file.path, mapped).close()
-        await truncate(file.path, map.bytes)
-      }
-      root = open<Uint8Array, string>(file.path, mapped)
+      root = open<Uint8Array, string>(file.path, {
+        ...options,
+        mapSize: map.bytes,
+        remapChunks: false,
+      })
       return new LmdbDatabase(file, root, tables, map, checksums)
     } catch (cause) {
       await root?.close()
@@ -252,14 +249,11 @@ class LmdbDatabase implements Database {
 
   async close(): Promise<void> {
     if (this.#isClosed) return
-    const trimmedBytes =
-      this.#map.isChunked && this.#reservedBytes === 0 ? this.sizes().totalBytes : undefined
     this.#isClosed = true
     for (const snapshot of this.#snapshots) snapshot.close()
     await this.#file.close(async () => {
       await this.#root.close()
       await this.#synced?.catch(() => {})
-      if (trimmedBytes) await truncate(this.#file.path, trimmedBytes)
     })
   }
 

@@ -30,8 +30,6 @@ export const IS_32_BIT = process.arch === 'arm' || process.arch === 'ia32'
 export interface MemoryMap {
   readonly bytes: number
   readonly canGrow: boolean
-  /** Whether LMDB maps only the chunks that it reads. The file must be `bytes` long meanwhile. */
-  readonly isChunked?: boolean
 }
 
 /** What {@link planMaps} has to know. Sizes in bytes. */

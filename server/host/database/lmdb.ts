@@ -1,8 +1,7 @@
 /** Databases on disk: opens, replaces and removes LMDB files. */
 
-import { existsSync } from 'node:fs'
 import { type FileHandle, lchown, open as openFile, statfs, truncate } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import {
   renameFile,
   syncDirectory,
@@ -23,7 +22,7 @@ import {
   toCopyPath,
   toLockFilePath,
 } from './lmdb-files.js'
-import { createAddressSpaceError, type MemoryMap, planMaps } from './lmdb-map.js'
+import { createAddressSpaceError, planMaps } from './lmdb-map.js'
 
 /** Options for {@link LmdbDatabases}. */
 export interface LmdbDatabasesOptions {
@@ -180,10 +179,7 @@ export class LmdbDatabases implements Databases {
     { dataBytes = 0, checksums = new Checksums(), isReplacement = false, noSync = false },
   ): Promise<Database> {
     await allocateLockFile(file.path)
-    const wineMap = planWineMap(dataBytes)
-    const maps = wineMap
-      ? [wineMap]
-      : planMaps({ dataBytes, wantedBytes: this.#mapBytes, isReplacement })
+    const maps = planMaps({ dataBytes, wantedBytes: this.#mapBytes, isReplacement })
     const database = await openLmdbDatabase(file, tables, maps, checksums, noSync)
     if (database === undefined) throw createAddressSpaceError(file.path, dataBytes)
     return database
@@ -231,17 +227,4 @@ async function shrinkUnlinkedFile(file: FileHandle): Promise<void> {
     await file.truncate(bytes)
     await syncFile(file)
   }
-}
-
-const WINE_FILE_BYTES_MIN = 4 * 2 ** 30
-
-/**
- * Returns the map for a database under Wine, and undefined elsewhere. Wine cannot map more of a file
- * than its length, so LMDB maps it in chunks, and the file is long and sparse while it is open.
- */
-function planWineMap(dataBytes: number): MemoryMap | undefined {
-  if (process.platform !== 'win32') return undefined
-  if (!existsSync(join(process.env['SystemRoot'] ?? '', 'system32', 'wineboot.exe')))
-    return undefined
-  return { bytes: Math.max(WINE_FILE_BYTES_MIN, 2 * dataBytes), canGrow: false, isChunked: true }
 }
