@@ -18,7 +18,7 @@ const createTransform = (sourceMaps) => ({
   '^.+\\.ts$': [
     '@swc/jest',
     {
-      jsc: { target: 'es2022', parser: { syntax: 'typescript' } },
+      jsc: { target: 'esnext', parser: { syntax: 'typescript' } },
       module: { type: 'es6' },
       sourceMaps,
     },

@@ -41,8 +41,9 @@ hash "${programs[@]}" 2>/dev/null && [ -d /usr/lib/postgresql ] || start 'Debian
 export GOFLAGS="$(go env GOFLAGS) '-gcflags=all=-l -dwarf=false' -ldflags=-w"
 in_go_module() { exec 9>"$tools/go.lock" && flock 9 && cd "$(mktemp -dp "$results")" && go mod init tools; }
 install_etcd() {
-  [ -x "$tools/etcd-3.7/etcd" ] && return
-  in_go_module && go get -tool go.etcd.io/etcd/{server,etcdctl,etcdutl}/v3@v3.7.1 &&
+  local version=3.7.5
+  "$tools/etcd-3.7/etcd" --version | grep -qx "etcd Version: $version" && return
+  in_go_module && go get -tool go.etcd.io/etcd/{server,etcdctl,etcdutl}/v3@v$version &&
     GOBIN="$tools/etcd-3.7" go install tool && mv "$tools"/etcd-3.7/{server,etcd}
 }
 install_coredns() {

@@ -30,10 +30,10 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
           cache: npm
@@ -50,23 +50,23 @@ jobs:
     env:
       DEPTH: ${{ (github.event_name == 'schedule' || github.ref_type == 'tag' || inputs.full) && 'full' || '' }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: stable
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 25
       - uses: dtolnay/rust-toolchain@stable
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/setup-python@v6
+      - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - uses: stCarolas/setup-maven@v5

@@ -71,7 +71,7 @@ async function install(module: string, done = new Set<string>()): Promise<void> 
   done.add(module)
   const source = await readFile(`${module}.ts`, 'utf8')
   const parser = { syntax: 'typescript' } as const
-  const { code } = await transform(source, { jsc: { target: 'es2022', parser } })
+  const { code } = await transform(source, { jsc: { target: 'esnext', parser } })
   await mkdir(join(installed, dirname(module)), { recursive: true })
   await writeFile(join(installed, `${module}.js`), code)
   for (const [, path] of code.matchAll(/from '(\.[^']+)\.js'/g))

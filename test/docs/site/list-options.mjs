@@ -10,7 +10,7 @@ const ts = createRequire(resolve('site/package.json'))('typescript')
 const files = process.argv.slice(2)
 const program = ts.createProgram(files, {
   module: ts.ModuleKind.NodeNext,
-  lib: ['lib.es2023.d.ts'],
+  lib: ['lib.esnext.d.ts'],
   types: ['node'],
 })
 const checker = program.getTypeChecker()
