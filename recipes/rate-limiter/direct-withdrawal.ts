@@ -42,10 +42,6 @@ import {
 const DENIED_MS = 600_000
 /** The wall clock counts whole milliseconds. */
 const CLOCK_SLACK_MS = 1
-/** A key that changes less often than this leaves gaps for a compare-and-swap, in milliseconds. */
-const QUIET_GAP_MS = 100
-/** Upper bound on the withdrawals in a row that ignore the line of such a key. */
-const SKIPPED_LOOKS_MAX = 7
 const NEVER = Number.NEGATIVE_INFINITY
 
 const deniedAtMs = new ClientMap<number>()
@@ -65,13 +61,9 @@ export class DirectWithdrawal {
   readonly #rate: Rate
   /** When the response to that write arrived, on the monotonic clock. */
   #receivedAtMs = 0
-  /** The key's version after it, which counts the writes of all clients. NaN if unknown. */
-  #version = Number.NaN
   /** Whether the usual path has yet to learn of it. */
   #isUnreported = false
-  #isQuiet = true
   #lookedAtMs = NEVER
-  #skippedLooks = 0
 
   constructor(value: AtomicValue, name: string, rate: Rate) {
     this.#value = value
@@ -134,7 +126,7 @@ export class DirectWithdrawal {
       const after: TokenCount = before ? JSON.parse(toText(before.value)) : created
       if (before) Object.assign(after, applyWithdrawal(change, after))
       this.wasShared = (before?.modRevision ?? 0) !== this.revision
-      this.#record(after, (before?.version ?? 0) + 1, response.header!.revision)
+      this.#record(after, response.header!.revision)
       this.#isUnreported = true
       this.#value.backlog = undefined
       return true
@@ -165,22 +157,18 @@ export class DirectWithdrawal {
 
   /** Records a withdrawal by the usual path, and the bucket that it has left. */
   recordChange({ before, after, isRebased }: AtomicValueChange, bucket: Bucket): void {
-    const version = before.text === undefined ? 1 : isRebased ? before.kv!.version + 1 : Number.NaN
-    this.#record(bucket, version, after.modRevision)
+    this.#record(bucket, after.modRevision)
     this.#isUnreported = false
-    // A leader that does not rebase, such as etcd's, leaves the version unknown.
-    if (Number.isNaN(version) || !hasOnlyRate(bucket, this.#rate)) this.tokens = 0
+    // The leader may be one that does not rebase, such as etcd's.
+    const wasSwapped = before.text !== undefined && !isRebased
+    if (wasSwapped || !hasOnlyRate(bucket, this.#rate)) this.tokens = 0
   }
 
-  #record(count: TokenCount, version: number, revision: number) {
-    const nowMs = this.#value.client.clock.now()
-    const gapMs = (nowMs - this.#receivedAtMs) / (version - this.#version)
-    this.#isQuiet = version === 1 || gapMs >= QUIET_GAP_MS
+  #record(count: TokenCount, revision: number): void {
     this.tokens = countAvailable(count, this.#rate)
     this.revision = revision
     this.count = count
-    this.#receivedAtMs = nowMs
-    this.#version = version
+    this.#receivedAtMs = this.#value.client.clock.now()
   }
 
   /**
@@ -190,9 +178,7 @@ export class DirectWithdrawal {
   #mustLook(): boolean {
     const nowMs = this.#value.client.clock.now()
     if (nowMs - this.#lookedAtMs < LOOK_INTERVAL_MS) return false
-    if (this.#isQuiet && this.#skippedLooks++ < SKIPPED_LOOKS_MAX) return false
     this.#lookedAtMs = nowMs
-    this.#skippedLooks = 0
     return true
   }
 }
