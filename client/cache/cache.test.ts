@@ -153,6 +153,31 @@ describe('a cache', () => {
     expect(codeOf(() => cache.size)).toBe('too-many-keys')
   })
 
+  test('that reopens itself keeps its copy after a failure, and reports the differences', async () => {
+    const { client, clock, members } = createFakeMembers(1, { pipeline: 'off' })
+    const member = members[0]!
+    serveKeys(member, 10, kv('k/a', 1), kv('k/b', 2))
+    const cache = client.cache('k/', { keysMax: 2 }).reopenAfterFailures(5_000)
+    const received: string[] = []
+    cache.on('error', ({ code }) => received.push(code))
+    cache.on('reconnected', () => received.push('reconnected'))
+    cache.on('change', (one) => received.push(`${one.type} ${one.keyString} ${one.synthetic}`))
+    await cache.ready()
+    await flushPromises()
+    const stream = member.watches.at(-1)!
+    const { watchId } = stream.received.at(-1)!.createRequest!
+    stream.send({ watchId, events: [put('k/a', 11), put('k/c', 11)] })
+    await flushPromises()
+    expect([cache.revision, cache.getAll().map((one) => one.text())]).toEqual([10, ['v1', 'v2']])
+    expect(await code(cache.waitFor(11))).toBe('too-many-keys')
+    serveKeys(member, 12, kv('k/b', 2), kv('k/c', 11))
+    clock.advance(500)
+    await flushPromises()
+    expect(await cache.waitFor(12)).toBe(12)
+    expect(received).toEqual(['too-many-keys', 'reconnected', 'put k/c true', 'delete k/a true'])
+    cache.close()
+  })
+
   test('ends without an error event when the client is closed', async () => {
     const { cache, client, clock } = await createReadyCache(kv('k/a', 1))
     const received: string[] = []

@@ -8,7 +8,7 @@
 import type { Calls } from '../calls/calls.js'
 import { checkFunction, toBoolean, toCount } from '../checks.js'
 import type { Connection } from '../connection/connection.js'
-import { ConclaveError, createAbortError, createError } from '../errors.js'
+import { ConclaveError, createAbortError } from '../errors.js'
 import { getRunningClock } from '../host/blocked-time.js'
 import type { Clock } from '../host/clock.js'
 import { runInCleanContext } from '../host/runtime/clean-context.js'
@@ -90,6 +90,10 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   #copyEpoch = 0
   readonly #removeListeners: () => void
   #endError: ConclaveError | undefined
+  /** Why waits fail: the cache has ended, or has failed and is not reopened yet. */
+  #waitError: ConclaveError | undefined
+  /** Whether the range has been read, and the cache has not failed since. */
+  #isListed = false
 
   /** @internal Use `Client.cache`. */
   constructor(deps: CacheDependencies, prefixOrRange: Bytes | Range, options: CacheOptions<T>) {
@@ -118,9 +122,10 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
       this.#createCatchUpHandler(wireRange),
     )
     const sleep = (ms: number, until: AbortSignal) => connection.sleep(ms, until)
+    const { random } = connection
     const limits = { range, wireRange, keysMax, requireLeader }
     this.#sync = new CacheSync(
-      { calls, sleep, epoch: () => this.#store.epoch, watch },
+      { calls, sleep, epoch: () => this.#store.epoch, watch, clock: this.#clock, random },
       this.#createSyncListener(limits),
     )
     const onAbort = () => this.#end(createAbortError(signal?.reason), false)
@@ -137,16 +142,26 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   }
 
   /**
+   * @internal Makes the cache read its range again after each failure, with a growing delay. It
+   * emits `error`, and later `reconnected` and the differences. Meanwhile, waits fail and reads
+   * return the last copy, as they also do after the end.
+   */
+  reopenAfterFailures(delayMaxMs: number): this {
+    this.#sync.restartDelayMaxMs = toCount(delayMaxMs, 'delayMaxMs')
+    return this
+  }
+
+  /**
    * Resolves once the range has been read for the first time.
    *
    * @throws {ConclaveError} `permission-denied`, `too-many-keys`, `closed`; `deadline-exceeded` if
    *   `timeoutMs` is set. If no member responds, the message and `cause` contain the reason.
    */
   async ready(options: CacheWait = {}): Promise<void> {
-    if (this.#endError !== undefined) throw this.#endError
+    if (this.#waitError !== undefined) throw this.#waitError
     checkWait(options, 'cache.ready()')
     const timeoutMs = options.timeoutMs ?? Number.POSITIVE_INFINITY
-    if (!this.#copy.isFilled) await this.#waiters.waitFor(0, timeoutMs, options.signal)
+    if (!this.#isListed) await this.#waiters.waitFor(0, timeoutMs, options.signal)
   }
 
   /** Revision of the copy; 0 before it is ready. */
@@ -221,7 +236,7 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   async waitFor(revision: number, options: CacheWait = {}): Promise<number> {
     toCount(revision, 'revision')
     checkWait(options, 'cache.waitFor()')
-    if (this.#endError !== undefined) throw this.#endError
+    if (this.#waitError !== undefined) throw this.#waitError
     if (this.#isCurrent && this.#copy.revision >= revision) return this.#copy.revision
     const reached = this.#waiters.waitFor(
       revision,
@@ -274,18 +289,23 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   }
 
   #createSyncListener(target: SyncTarget): CacheSyncListener {
-    let sinceMs = 0
     return {
       ...target,
       onList: (kvs, revision, compactRevision) => this.#handleList(kvs, revision, compactRevision),
       onBatch: (batch) => this.#handleBatch(batch, target.keysMax),
-      onDisconnected: (error) => {
-        sinceMs = this.#clock.now()
-        this.#events.emit('disconnected', error)
-      },
-      onResumed: () => {
+      onDisconnected: (error) => this.#events.emit('disconnected', error),
+      onResumed: (afterMs) => {
         this.#catchUp.forgetServer()
-        this.#events.emit('reconnected', { afterMs: this.#clock.now() - sinceMs })
+        this.#events.emit('reconnected', { afterMs })
+      },
+      onFailure: (error) => {
+        this.#isListed = false
+        this.#waitError = error
+        this.#waiters.rejectAll(error)
+        this.#events.emit('error', error)
+      },
+      onRestart: () => {
+        this.#waitError = this.#endError
       },
     }
   }
@@ -293,7 +313,7 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   async #readConsistent<R>(options: ConsistentRead, read: () => R): Promise<R> {
     checkWait(options, 'a consistent read', CACHE_NAMES.read)
     const { timeoutMs = this.#timeoutMs, signal } = options
-    if (this.#endError !== undefined) throw this.#endError
+    if (this.#waitError !== undefined) throw this.#waitError
     const clock = getRunningClock(this.#clock)
     const deadlineMs = clock.now() + timeoutMs
     const revision = await this.#waiters.withTimeout(
@@ -323,6 +343,7 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
     const isOtherStore = this.#copyEpoch !== this.#store.epoch
     const differences = this.#copy.replace(kvs, revision, isOtherStore)
     this.#copyEpoch = this.#store.epoch
+    this.#isListed = true
     if (isFirst) this.#events.emit('synced', revision)
     else {
       this.#events.emit('relisted', { revision, compactRevision })
@@ -333,13 +354,9 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   }
 
   #handleBatch(batch: WatchBatch, keysMax: number): void {
-    for (const differences of this.#copy.apply(batch)) {
+    for (const differences of this.#copy.apply(batch, keysMax)) {
       // A listener may have closed the cache.
       if (this.#endError !== undefined) return
-      if (this.#copy.size > keysMax) {
-        this.#end(createError('too-many-keys'), true)
-        return
-      }
       this.#emitChanges(differences, false)
     }
     const isProgressReport = batch.events.length === 0
@@ -356,7 +373,7 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
 
   /** Whether the copy was read from the current store. */
   get #isCurrent(): boolean {
-    return this.#copy.isFilled && this.#copyEpoch === this.#store.epoch
+    return this.#isListed && this.#copyEpoch === this.#store.epoch
   }
 
   #advance(revision: number): void {
@@ -368,6 +385,7 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   #end(error: ConclaveError, isFailure: boolean): void {
     if (this.#endError !== undefined) return
     this.#endError = error
+    this.#waitError = error
     this.#removeListeners()
     this.#sync.close()
     this.#waiters.close(error)
@@ -389,7 +407,8 @@ export class Cache<T = KeyValue> implements AsyncDisposable {
   }
 
   #assertReadable(): void {
-    if (this.#endError !== undefined) throw this.#endError
+    if (this.#copy.isFilled && this.#sync.restartDelayMaxMs !== undefined) return
+    if (this.#waitError !== undefined) throw this.#waitError
     if (!this.#copy.isFilled)
       throw new ConclaveError(
         'failed-precondition',

@@ -1,5 +1,6 @@
 /** The contents of a cache: a range at one revision. */
 
+import { createError } from '../errors.js'
 import { toKeyText } from '../kv/key-text.js'
 import { KeyValue } from '../kv/key-value.js'
 import type { WatchBatch, WatchEvent } from '../watch/event.js'
@@ -73,14 +74,20 @@ export class CacheCopy {
   /**
    * Applies events one revision at a time. Yields the changes made at each revision before it
    * applies the next one.
+   *
+   * @throws {ConclaveError} `too-many-keys`. The contents stay at the revision before.
    */
-  *apply({ events }: WatchBatch): IterableIterator<KeyChange[]> {
+  *apply({ events }: WatchBatch, keysMax: number): IterableIterator<KeyChange[]> {
     for (let at = 0; at < events.length;) {
       const { modRevision } = events[at]!.kv
       const differences: KeyChange[] = []
       for (; at < events.length && events[at]!.kv.modRevision === modRevision; at++) {
         const difference = this.#applyEvent(events[at]!)
         if (difference !== undefined) differences.push(difference)
+      }
+      if (this.size > keysMax) {
+        for (const difference of differences.reverse()) this.#undo(difference)
+        throw createError('too-many-keys')
       }
       this.#revision = modRevision
       yield differences
@@ -90,6 +97,11 @@ export class CacheCopy {
   /** Advances the revision without changing any key. */
   advance(revision: number): void {
     this.#revision = Math.max(this.#revision, revision)
+  }
+
+  #undo({ before, after }: KeyChange): void {
+    if (before === undefined) this.#entries.delete(toKeyText(after!.key))
+    else this.#entries.set(toKeyText(before.key), before)
   }
 
   #applyEvent({ type, kv }: WatchEvent): KeyChange | undefined {

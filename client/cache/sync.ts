@@ -1,6 +1,9 @@
 /** Keeps a cache in sync with the store: lists its range at revision r, then watches from r + 1. */
 
-import { type ConclaveError, createError } from '../errors.js'
+import { computeBackoffMs } from '../backoff.js'
+import { ConclaveError, createError } from '../errors.js'
+import type { Clock } from '../host/clock.js'
+import type { Random } from '../host/random.js'
 import type { KeyValue } from '../kv/key-value.js'
 import type { Range, WireRange } from '../kv/range.js'
 import type { WatchBatch } from '../watch/event.js'
@@ -11,6 +14,8 @@ import type { Watcher } from '../watch/watcher.js'
 /** Parts of the client that {@link CacheSync} uses. */
 export interface SyncDependencies extends ListDependencies {
   readonly watch: WatchClient
+  readonly clock: Clock
+  readonly random: Random
 }
 
 /** Range to sync, and its limits. */
@@ -27,22 +32,33 @@ export interface SyncTarget {
 export interface CacheSyncListener extends SyncTarget {
   /** Called with the whole range at one revision. @param compactRevision 0 for the first list. */
   onList(kvs: readonly KeyValue[], revision: number, compactRevision: number): void
-  /** Called with the changes since the list or the last batch. */
+  /** Called with the changes since the list or the last batch. An error fails the sync. */
   onBatch(batch: WatchBatch): void
   onDisconnected(error: ConclaveError): void
-  onResumed(): void
+  /** Called with the time since `onDisconnected` or `onFailure`. */
+  onResumed(afterMs: number): void
+  /** Called with a failure after which the sync starts again. */
+  onFailure(error: ConclaveError): void
+  onRestart(): void
 }
+
+/** Upper bound on the delay after the first failure, in milliseconds. */
+const RESTART_DELAY_MS = 500
+/** Time without a failure after which the delay starts over, in milliseconds. */
+const RESET_AFTER_MS = 10_000
 
 /**
  * Syncs a cache. Lists the range again if the watch's next revision has been compacted, or the
  * store has been replaced.
  */
 export class CacheSync {
+  /** If set, the sync starts again after a failure, with a growing delay up to this one. */
+  restartDelayMaxMs: number | undefined
   readonly #deps: SyncDependencies
   readonly #listener: CacheSyncListener
   readonly #abort = new AbortController()
   #watcher: Watcher | undefined
-  #isDisconnected = false
+  #disconnectedAtMs: number | undefined
 
   constructor(deps: SyncDependencies, listener: CacheSyncListener) {
     this.#deps = deps
@@ -51,12 +67,19 @@ export class CacheSync {
 
   /** Runs until it is closed or has failed permanently. @throws {ConclaveError} the failure. */
   async run(): Promise<never> {
-    for (let compactRevision = 0; ;) {
-      const { kvs, revision, epoch } = await this.#list()
-      this.#listener.onList(kvs, revision, compactRevision)
-      const failure = await this.#watch(revision + 1, epoch)
-      if (failure.code !== 'compacted') throw failure
-      compactRevision = failure.compactRevision
+    const { clock, random, sleep } = this.#deps
+    const { signal } = this.#abort
+    for (let failures = 0; ; failures++) {
+      const startedAtMs = clock.now()
+      const error = await this.#follow().catch((thrown) => ConclaveError.from(thrown))
+      const maxMs = this.restartDelayMaxMs
+      if (maxMs === undefined || signal.aborted || error.code === 'closed') throw error
+      if (clock.now() - startedAtMs > RESET_AFTER_MS) failures = 0
+      this.#disconnectedAtMs ??= clock.now()
+      this.#listener.onFailure(error)
+      const bounds = { minMs: RESTART_DELAY_MS, maxMs }
+      await sleep(computeBackoffMs(bounds, failures, 'half', random), signal)
+      this.#listener.onRestart()
     }
   }
 
@@ -67,6 +90,16 @@ export class CacheSync {
   close(): void {
     this.#abort.abort()
     this.#watcher?.close()
+  }
+
+  async #follow(): Promise<never> {
+    for (let compactRevision = 0; ;) {
+      const { kvs, revision, epoch } = await this.#list()
+      this.#listener.onList(kvs, revision, compactRevision)
+      const failure = await this.#watch(revision + 1, epoch)
+      if (failure.code !== 'compacted') throw failure
+      compactRevision = failure.compactRevision
+    }
   }
 
   async #list(): Promise<{ kvs: KeyValue[]; revision: number; epoch: number }> {
@@ -111,7 +144,14 @@ export class CacheSync {
       const options = { startRevision, requireLeader, progressNotify: true, fragment: true }
       this.#watcher = this.#deps.watch
         .watch(range, options)
-        .on('batch', (batch) => this.#listener.onBatch(batch))
+        .on('batch', (batch) => {
+          try {
+            this.#listener.onBatch(batch)
+          } catch (error) {
+            resolve(ConclaveError.from(error))
+            this.#watcher?.close()
+          }
+        })
         .on('disconnected', (error) => this.#reportDisconnected(error))
         .on('reconnected', () => this.#reportResumed())
         .on('error', resolve)
@@ -119,14 +159,15 @@ export class CacheSync {
   }
 
   #reportDisconnected(error: ConclaveError): void {
-    if (this.#isDisconnected) return
-    this.#isDisconnected = true
+    if (this.#disconnectedAtMs !== undefined) return
+    this.#disconnectedAtMs = this.#deps.clock.now()
     this.#listener.onDisconnected(error)
   }
 
   #reportResumed(): void {
-    if (!this.#isDisconnected) return
-    this.#isDisconnected = false
-    this.#listener.onResumed()
+    if (this.#disconnectedAtMs === undefined) return
+    const afterMs = this.#deps.clock.now() - this.#disconnectedAtMs
+    this.#disconnectedAtMs = undefined
+    this.#listener.onResumed(afterMs)
   }
 }

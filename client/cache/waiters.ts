@@ -84,10 +84,15 @@ export class CacheWaiters {
     this.#lowest = 0
   }
 
-  /** Rejects all waiting callers. */
-  close(error: ConclaveError): void {
+  /** Rejects the callers that are waiting for a revision. */
+  rejectAll(error: ConclaveError): void {
     for (const { reject } of this.#waiters) reject(error)
     this.#waiters.clear()
+  }
+
+  /** Rejects all waits, including later ones. */
+  close(error: ConclaveError): void {
+    this.rejectAll(error)
     this.waits.close(error)
   }
 }

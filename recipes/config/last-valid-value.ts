@@ -1,6 +1,5 @@
 /** Base class of configurations. Keeps the last valid value of a cache. */
 
-import { isDeepStrictEqual } from 'node:util'
 import {
   type Cache,
   type CacheWait,
@@ -28,7 +27,6 @@ import {
 } from '../core/failure-reporter.js'
 import { PendingWork } from '../core/pending/pending-work.js'
 import { Problems } from '../core/problems.js'
-import { BackOff } from '../core/retry/back-off.js'
 import { REQUEST_NAMES } from '../core/session/options.js'
 import { noteResponse, runRequests } from '../core/waiting/run-requests.js'
 
@@ -68,8 +66,8 @@ export interface ValidValue<T> {
   readonly isDefault: boolean
 }
 
-/** Delay before the keys are read again after the first failure, in milliseconds. */
-const REOPEN_DELAY_MS = 500
+/** Upper bound on the delay before the keys are read again after a failure, in milliseconds. */
+const REOPEN_DELAY_MAX_MS = 5_000
 
 const EVENTS: Known<keyof ConfigEvents<unknown>> = {
   change: true,
@@ -88,10 +86,7 @@ const EVENTS: Known<keyof ConfigEvents<unknown>> = {
 export abstract class LastValidValue<T> implements AsyncDisposable {
   readonly client: Keyspace
   readonly #events: TypedEvents<ConfigEvents<T>>
-  readonly #range: Range
-  readonly #closing = new AbortController()
-  readonly #backOff: BackOff
-  #cache: Cache
+  readonly #cache: Cache
   readonly #failureReporter: FailureReporter
   readonly #invalidValueReporter: FailureReporter
   readonly #read: (cache: Cache) => ValidValue<T>
@@ -101,6 +96,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   /** Revision of the last change, valid or not. */
   #revision = 0
   #isLoaded = false
+  #isClosed = false
   #staleSinceMs: number | undefined
   #onInvalid: ((error: ConclaveError) => void) | undefined
   /** @internal */
@@ -127,8 +123,6 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
       logListenerErrors(client, 'a configuration'),
       this.pending,
     )
-    this.#range = range
-    this.#backOff = new BackOff(client, this.#closing.signal)
     this.#read = read
     this.#lastValid = fallback
     const hasListener = () => this.#events.has('stale') || this.#events.has('error')
@@ -136,10 +130,10 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     this.#invalidValueReporter = createFailureReporter(client, label, () =>
       this.#events.has('invalid'),
     )
-    this.#cache = this.#openCache()
+    this.#cache = this.#openCache(range)
   }
 
-  /** @internal The keys. Replaced after a failure. */
+  /** @internal */
   protected get storedKeys(): Cache {
     this.#assertOpen()
     return this.#cache
@@ -190,7 +184,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   protected shareProblems(problems: Problems, name: string): void {
     if (!(problems instanceof Problems))
       throw invalidArgument('Only a coordinator shares problems.')
-    const isClosed = () => this.#closing.signal.aborted
+    const isClosed = () => this.#isClosed
     const lasts = () => !isClosed() && this.#validationError !== undefined
     this.#failureReporter.share(problems, 'config', name, isClosed)
     this.#onInvalid = (error) => problems.add('config', name, error, lasts)
@@ -260,7 +254,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** Stops watching the store. Idempotent. */
   close(): void {
-    this.#closing.abort()
+    this.#isClosed = true
     this.#failureReporter.close()
     this.#cache.close()
   }
@@ -271,12 +265,9 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     this.close()
   }
 
-  #openCache(): Cache {
-    const cache = this.client.cache(this.#range)
-    cache.on('synced', (revision) => {
-      if (this.#staleSinceMs !== undefined) this.#markFresh()
-      this.#reload(revision, this.#isLoaded)
-    })
+  #openCache(range: Range): Cache {
+    const cache = this.client.cache(range).reopenAfterFailures(REOPEN_DELAY_MAX_MS)
+    cache.on('synced', (revision) => this.#reload(revision))
     // The keys have been read again, perhaps from a different store that is at the same revision.
     // Resetting the revision keeps #reload() from skipping them.
     cache.on('relisted', () => {
@@ -289,23 +280,17 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
       this.#markStale(error)
       this.#failureReporter.reportFailure(error)
       this.#events.emit('error', error)
-      if (error.code !== 'closed') void this.#reopen()
     })
     return cache
   }
 
-  async #reopen(): Promise<void> {
-    await this.#backOff.wait(REOPEN_DELAY_MS)
-    if (!this.#closing.signal.aborted && !this.client.closed) this.#cache = this.#openCache()
-  }
-
   #assertOpen(): void {
-    if (this.#closing.signal.aborted)
+    if (this.#isClosed)
       throw new ConclaveError('closed', 'The configuration is closed. Create a new one.')
   }
 
   /** Decodes the cache once per revision, even if that revision changed several keys. */
-  #reload(revision: number, isReopened = false): void {
+  #reload(revision: number): void {
     if (this.#isLoaded && revision === this.#revision) return
     this.#revision = revision
     const isFirst = !this.#isLoaded
@@ -323,7 +308,6 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     }
     const { value } = this.#lastValid
     if (isPromise(value)) value.then(undefined, (error) => this.client.log?.warn(messageOf(error)))
-    if (isReopened && isDeepStrictEqual(this.#lastValid, previous)) return
     if (isFirst && previous === undefined) return
     if (isFirst && this.#lastValid.isDefault) return
     this.#events.emit('change', {

@@ -99,17 +99,18 @@ test('a holder notices that its key is deleted after a watch has been refused', 
 test('a configuration reads its key again after a refusal', async () => {
   const { client } = app
   const open = client.cache.bind(client)
-  jest.spyOn(client, 'cache').mockImplementationOnce(() => open({ all: true }, { keysMax: 1 }))
+  jest.spyOn(client, 'cache').mockImplementationOnce(() => open('limit', { keysMax: 1 }))
   await sim.settle(client.kv.put('limit', '1'))
   const config = new Config<number>(client, 'limit')
   const events: unknown[] = []
   config
     .on('error', ({ code }) => events.push(code))
     .on('change', ({ value }) => events.push(value))
-  for (const key of ['other', 'limit']) {
-    await sim.run(2_000)
-    await sim.settle(client.kv.put(key, '2'))
-  }
+  await sim.settle(config.ready())
+  await sim.settle(client.kv.put('limit/other', ''))
+  await sim.settle(client.kv.delete('limit/other'))
+  await sim.run(2_000)
+  await sim.settle(client.kv.put('limit', '2'))
   await sim.run(100)
   expect([events, config.staleForMs]).toEqual([['too-many-keys', 2], 0])
 })

@@ -22,7 +22,6 @@ import {
   checkNotNegative,
   checkOptionalFunction,
   checkOptionNames,
-  computeBackoffMs,
   TypedEvents,
   toError,
 } from '../../client/internal.js'
@@ -48,7 +47,8 @@ import {
   type ServiceOptions,
 } from './service-options.js'
 
-const BACKOFF = { minMs: 500, maxMs: 30_000 }
+/** Upper bound on the delay before the instances are read again after a failure, in milliseconds. */
+const REOPEN_DELAY_MAX_MS = 30_000
 /** How long a new view waits for the store before it starts from its sibling, in milliseconds. */
 const SIBLING_AFTER_MS = 1_000
 
@@ -70,7 +70,6 @@ export class ServiceView {
   readonly closeListeners = new Set<() => void>()
   readonly checks: InstanceChecks
   readonly #prefix: string
-  readonly #keysMax: number
   readonly #accepts: (instance: Instance) => boolean
   readonly #protocols: readonly string[] | undefined
   /** The instances that are `up` with another protocol, by id. */
@@ -80,17 +79,15 @@ export class ServiceView {
   readonly #failureReporter: FailureReporter
   /** Reports keys whose value is not an instance. */
   readonly #invalid: FailureReporter
-  #cache: Cache<ServiceEntry>
+  readonly #cache: Cache<ServiceEntry>
   /** Set until this view is loaded. */
   #sibling: { readonly view: ServiceView; readonly timer: Timer } | undefined
   /** Resolves when the view has started from its sibling. */
   readonly #siblingStart: Promise<void> | undefined
-  #restartCount = 0
   #isReady = false
   #isConnected = true
   #disconnectedAtMs = 0
   #isClosed = false
-  #restartTimer: Timer | undefined
   #expiryTimer: Timer | undefined
 
   /**
@@ -120,7 +117,6 @@ export class ServiceView {
       logListenerErrors(client, `the service '${name}'`),
     )
     this.#prefix = prefix
-    this.#keysMax = instancesMax
     this.#protocols = protocols
     const { accepts = () => true } = options
     this.#accepts = (instance) => this.#hasProtocol(instance) && accepts(instance)
@@ -139,7 +135,7 @@ export class ServiceView {
     const { clock, random } = client
     const onRefused = (instance: Instance) => this.checks.recordRefusal(instance)
     this.balancer = new Balancer({ clock, random, onRefused }, `the service '${name}'`, options)
-    this.#cache = this.#openCache()
+    this.#cache = this.#openCache(instancesMax)
     this.checks = new InstanceChecks(shared, this.knownInstances, {
       name,
       onResult: () => this.#emitPendingEvents(),
@@ -192,7 +188,6 @@ export class ServiceView {
     this.#isClosed = true
     this.#failureReporter.close()
     this.#sibling?.timer.cancel()
-    this.#restartTimer?.cancel()
     this.#expiryTimer?.cancel()
     this.checks.close()
     this.#cache.close()
@@ -208,11 +203,12 @@ export class ServiceView {
       )
   }
 
-  #openCache(): Cache<ServiceEntry> {
+  #openCache(keysMax: number): Cache<ServiceEntry> {
     const decode = (kv: KeyValue): ServiceEntry => this.#decodeEntry(kv)
-    const cache = this.client.cache<ServiceEntry>(this.#prefix, { decode, keysMax: this.#keysMax })
-    return cache
-      .on('synced', () => this.#handleSync(cache))
+    return this.client
+      .cache(this.#prefix, { decode, keysMax })
+      .reopenAfterFailures(REOPEN_DELAY_MAX_MS)
+      .on('synced', () => this.#handleSync())
       .on('change', (change) => this.#handleChange(change))
       .on('disconnected', (error) => this.#handleDisconnect(error))
       .on('reconnected', () => this.#handleReconnect())
@@ -245,12 +241,10 @@ export class ServiceView {
     return key.slice(this.#prefix.length)
   }
 
-  #handleSync(cache: Cache<ServiceEntry>): void {
-    this.#restartCount = 0
+  #handleSync(): void {
     this.#isReady = true
-    this.#mismatches.clear()
     const removedIds = new Set(this.knownInstances.storedIds)
-    for (const [key, entry] of cache.entries()) {
+    for (const [key, entry] of this.#cache.entries()) {
       removedIds.delete(this.#parseId(key))
       this.#applyEntry(key, entry)
     }
@@ -350,13 +344,6 @@ export class ServiceView {
     if (this.#isClosed) return
     this.#failureReporter.reportFailure(error)
     this.events.emit('error', error)
-    if (error.code === 'closed') return
-    this.#handleDisconnect(error)
-    const { clock, random } = this.client
-    const delayMs = computeBackoffMs(BACKOFF, this.#restartCount++, 'half', random)
-    this.#restartTimer = clock.after(delayMs, () => {
-      if (this.client.closed) this.close()
-      else this.#cache = this.#openCache()
-    })
+    if (error.code !== 'closed') this.#handleDisconnect(error)
   }
 }
