@@ -7,7 +7,7 @@
  */
 
 import { domainToUnicode } from 'node:url'
-import { ConclaveError, type Timer } from '../../client/index.js'
+import { type Clock, ConclaveError, type Timer } from '../../client/index.js'
 import { getRunningClock } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
 import { withTimeLimit } from '../core/waiting/time-limit.js'
@@ -73,6 +73,10 @@ export class HttpServices {
     this.#readyTimeoutMs = readyTimeoutMs
   }
 
+  get clock(): Clock {
+    return this.#registry.client.clock
+  }
+
   /** Returns the view for a name if it is loaded and has instances. */
   find({ name, isHost }: RequestedName): Service | undefined {
     let entry = this.#use(name)
@@ -90,7 +94,7 @@ export class HttpServices {
    */
   async load<T>(
     { name, isHost }: RequestedName,
-    use: (service: Service) => T,
+    use: (service: Service) => T | Promise<T>,
     timeoutMs = this.#readyTimeoutMs,
   ): Promise<T> {
     const entry = this.#use(name) ?? this.#open(name)
@@ -114,7 +118,7 @@ export class HttpServices {
 
   #use(name: string): Entry | undefined {
     const entry = this.#entries.get(name)
-    if (entry !== undefined) entry.usedAtMs = this.#registry.client.clock.now()
+    if (entry !== undefined) entry.usedAtMs = this.clock.now()
     return entry
   }
 
@@ -192,7 +196,7 @@ export class HttpServices {
   }
 
   #scheduleSweep(): void {
-    const { clock } = this.#registry.client
+    const { clock } = this
     this.#sweepTimer ??= clock.after(EMPTY_IDLE_MS, () => {
       this.#sweepTimer = undefined
       for (const entry of this.#entries.values())

@@ -1,5 +1,5 @@
 /**
- * One HTTP request to a service, with retries on other instances.
+ * The retry policy of the dispatcher: tries a few instances, and does not wait for one.
  *
  * undici calls `onRequestStart` right before it writes the first byte, so if an error occurs before
  * that call, no server has received the request. Methods that are not idempotent are retried only
@@ -7,8 +7,6 @@
  * it has no effect and its instance has vanished.
  */
 
-import type { IncomingHttpHeaders } from 'node:http'
-import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { ConclaveError } from '../../../client/index.js'
 import { readProperty, toError } from '../../../client/internal.js'
@@ -16,15 +14,14 @@ import {
   type AttemptFailure,
   HttpAttempt,
   isConnectError,
-  listExcluded,
 } from '../../registry/host/http-attempt.js'
+import { type AttemptResult, sendWithRetries } from '../../registry/host/http-retries.js'
 import type { HttpServices, RequestedName } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
-import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
+import { InstancePicker, type Target } from '../../registry/instance-picker.js'
 import type { Service } from '../../registry/service.js'
 
 type Controller = Dispatcher.DispatchController
-type Handler = Dispatcher.DispatchHandler
 type Options = Dispatcher.DispatchOptions
 
 /** Settings that all requests of a dispatcher share. */
@@ -51,175 +48,93 @@ const NOOP_CONTROLLER: Controller = {
   resume() {},
 }
 
-/** Handler of one request. */
-export class RegistryRequest implements Handler {
+/** One request to a service. */
+export class RegistryRequest {
   readonly #rules: RequestRules
   #options: Options
-  readonly #handler: Handler
+  readonly #handler: Dispatcher.DispatchHandler
   readonly #host: string | undefined
-  readonly #tried: Instance[] = []
-  readonly #isIdempotent: boolean
   #retriesLeft: number
-  #service: Service | undefined
-  #picked: PickedInstance | undefined
-  #controller: Controller | undefined
-  #key: string | undefined
-  /** Whether the request was written, and not aborted as soon as it had a connection. */
-  #isSent = false
-  /** Status of the response; 0 until it arrives. */
-  #status = 0
-  #isFailure = false
+  #attempt: HttpAttempt | undefined
+  #hasRoom = true
 
   /** @param host for the `Host` header. */
-  constructor(rules: RequestRules, options: Options, handler: Handler, host: string | undefined) {
+  constructor(
+    rules: RequestRules,
+    options: Options,
+    handler: Dispatcher.DispatchHandler,
+    host: string | undefined,
+  ) {
     this.#host = host
     this.#rules = rules
     this.#options = options
     this.#handler = handler
-    const { idempotent = IDEMPOTENT_METHODS.includes(options.method) } = options
-    this.#isIdempotent = idempotent
     this.#retriesLeft = rules.retries
   }
 
   /** Sends the request once the instances are loaded. @returns same as `Dispatcher.dispatch`. */
   start(name: RequestedName): boolean {
-    const { services, key } = this.#rules
+    this.#run(name).catch((error) => {
+      const controller = (this.#attempt?.controller as Controller | undefined) ?? NOOP_CONTROLLER
+      this.#handler.onResponseError?.(controller, error)
+    })
+    return this.#hasRoom
+  }
+
+  async #run(name: RequestedName): Promise<void> {
+    const { services, isFailure } = this.#rules
+    let key: string | undefined
     try {
-      this.#key = key(this.#options)
+      key = this.#rules.key(this.#options)
       this.#options = copyOptions(this.#options)
     } catch (error) {
-      this.#fail(toError(error))
-      return true
+      throw toError(error)
     }
-    const send = (service: Service): boolean => {
-      this.#service = service
-      return this.#sendWhenPossible()
-    }
-    const service = services.find(name)
-    if (service !== undefined) return send(service)
-    services.load(name, send).catch((error) => this.#fail(error))
-    return true
+    const given = readProperty(this.#options, 'signal')
+    const signal = given instanceof AbortSignal ? given : undefined
+    const picker = new InstancePicker(services, { ...name, signal, getKey: () => key })
+    await sendWithRetries(picker, {
+      send: (target, end) => this.#send(target, picker.tried, end),
+      isFailure,
+      shouldRetry: (failure) => this.#canRetry(failure) && this.#retriesLeft-- > 0,
+    })
   }
 
-  onRequestStart(controller: Controller, context: unknown): void {
-    this.#controller = controller
-    this.#handler.onRequestStart?.(controller, context)
-    this.#isSent = true
+  #send(target: Target, tried: readonly Instance[], end: (result: AttemptResult) => void): void {
+    const { service, instance } = target
+    const mayRepeat = this.#retriesLeft > 0 && this.#options.idempotent !== false
+    let status: number | undefined
+    this.#attempt = new HttpAttempt(
+      { service, instance, tried, mayRepeat },
+      {
+        host: this.#host,
+        agent: this.#rules.getAgent(service, instance),
+        request: this.#options,
+        handler: this.#handler,
+        onResponse: (received) => {
+          status = received
+        },
+        onEnd: () => end({ status }),
+        onFailure: (failure) => end({ status, failure, abort: this.#findAbort(failure) }),
+      },
+    )
+    this.#hasRoom = this.#attempt.send()
   }
 
-  onResponseStarted(): void {
-    this.#handler.onResponseStarted?.()
-  }
-
-  onRequestUpgrade(
-    controller: Controller,
-    statusCode: number,
-    headers: IncomingHttpHeaders,
-    socket: Duplex,
-  ): void {
-    this.#picked?.done()
-    this.#handler.onRequestUpgrade?.(controller, statusCode, headers, socket)
-  }
-
-  onResponseStart(
-    controller: Controller,
-    statusCode: number,
-    headers: IncomingHttpHeaders,
-    statusMessage?: string,
-  ): void {
-    if (statusCode >= 200) {
-      this.#status = statusCode
-      this.#isFailure = this.#rules.isFailure(statusCode)
-    }
-    this.#handler.onResponseStart?.(controller, statusCode, headers, statusMessage)
-  }
-
-  onResponseData(controller: Controller, chunk: Buffer): void {
-    this.#handler.onResponseData?.(controller, chunk)
-  }
-
-  onResponseEnd(controller: Controller, trailers: IncomingHttpHeaders): void {
-    this.#reportStatus()
-    this.#handler.onResponseEnd?.(controller, trailers)
-  }
-
-  onResponseError(controller: Controller, error: Error): void {
-    this.#handler.onResponseError?.(controller, error)
-  }
-
-  #handleFailure(failure: AttemptFailure): void {
-    const { error, isAbandoned, isOwn } = failure
-    if (isAbandoned) this.#picked?.done(error)
-    else if (isOwn && !this.#controller?.aborted) this.#picked?.[Symbol.dispose]()
-    else this.#reportError(error)
-    if (this.#retriesLeft > 0 && this.#canRetry(failure)) {
-      this.#retriesLeft--
-      this.#controller = undefined
-      this.#isSent = false
-      this.#sendWhenPossible(error)
-    } else this.#fail(error)
-  }
-
-  #reportStatus(): void {
-    this.#picked?.done(this.#isFailure ? `status ${this.#status}` : undefined)
-  }
-
-  /** Reports the error as a failure of the instance, unless the caller is responsible for it. */
-  #reportError(error: unknown): void {
-    const controller = this.#controller
+  #findAbort({ error, isAbandoned, isOwn }: AttemptFailure): AttemptResult['abort'] {
+    const { controller, isWaiting } = this.#attempt!
+    const isAborted = controller?.aborted || (!isOwn && isCallerError(error))
+    if (isAbandoned || !isAborted) return undefined
     // undici's request() hides the reason of its signal once the response has started.
     const reason = readProperty(readProperty(this.#options, 'signal'), 'reason') ?? error
-    const isWaiting = this.#isSent && !controller?.paused
-    if (!controller?.aborted && !isCallerError(error)) this.#picked?.done(toError(error))
-    else if (isWaiting && isTimeout(reason)) this.#picked?.done('timeout')
-    else if (this.#status > 0) this.#reportStatus()
-    else if (isWaiting) this.#picked?.done(CANCELLATION)
-    else this.#picked?.[Symbol.dispose]()
+    return { reason, wasWaiting: isWaiting }
   }
 
   #canRetry({ error, stage, isAbandoned, isOwn, isRepeatable }: AttemptFailure): boolean {
-    if (isAbandoned) return isRepeatable && (stage === 'connecting' || this.#isIdempotent)
+    const { method, idempotent = IDEMPOTENT_METHODS.includes(method) } = this.#options
+    if (isAbandoned) return isRepeatable && (stage === 'connecting' || idempotent)
     if (stage !== 'connecting' || isOwn || isCallerError(error)) return false
-    return this.#isIdempotent || isConnectError(error)
-  }
-
-  /** Waits if the only instances are hidden for a moment. That may also have ended the last attempt. */
-  #sendWhenPossible(previousError?: Error): boolean {
-    const service = this.#service!
-    if (service.pendingReturn === undefined) return this.#send(previousError)
-    this.#tried.pop()
-    const signal = readProperty(this.#options, 'signal')
-    const limits = signal instanceof AbortSignal ? { signal } : {}
-    void service.waitForReturn(limits).then(() => this.#send(previousError))
-    return true
-  }
-
-  /**
-   * @param previousError error of the previous attempt. It is reported if no other instance is
-   *   left.
-   */
-  #send(previousError?: Error): boolean {
-    const tried = this.#tried
-    const service = this.#service!
-    try {
-      this.#picked = service.pick({ key: this.#key, exclude: listExcluded(service, tried) })
-      const { instance } = this.#picked
-      tried.push(instance)
-      return new HttpAttempt({
-        ...{ service, instance, tried, host: this.#host, request: this.#options, handler: this },
-        agent: this.#rules.getAgent(service, instance),
-        mayRepeat: this.#retriesLeft > 0 && this.#options.idempotent !== false,
-        onFailure: (failure) => this.#handleFailure(failure),
-      }).send()
-    } catch (error) {
-      this.#picked?.[Symbol.dispose]()
-      this.#fail(previousError ?? toError(error))
-      return true
-    }
-  }
-
-  #fail(error: Error): void {
-    this.onResponseError(this.#controller ?? NOOP_CONTROLLER, error)
+    return idempotent || isConnectError(error)
   }
 }
 
@@ -250,7 +165,6 @@ function copyValue(value: unknown): unknown {
 
 /** Whether the caller caused the error, rather than the instance. */
 function isCallerError(error: unknown): boolean {
-  const [name, code] = [readProperty(error, 'name'), readProperty(error, 'code')]
-  if (name === 'AbortError' || error instanceof ConclaveError) return true
-  return code === 'UND_ERR_ABORTED'
+  if (readProperty(error, 'name') === 'AbortError' || error instanceof ConclaveError) return true
+  return readProperty(error, 'code') === 'UND_ERR_ABORTED'
 }

@@ -3,7 +3,13 @@
 import { ConclaveError } from '../../../client/index.js'
 import { readProperty } from '../../../client/internal.js'
 import { createOrigin, type DispatchOptions } from '../../registry/host/http-addressing.js'
-import { type HttpAgent, HttpAttempt, isSafeMethod } from '../../registry/host/http-attempt.js'
+import {
+  type AttemptFailure,
+  type HttpAgent,
+  HttpAttempt,
+  isSafeMethod,
+} from '../../registry/host/http-attempt.js'
+import type { FetchArguments } from './fetch-arguments.js'
 import { getDirectAgent, getGlobalAgent } from './global-agent.js'
 import type { ServiceCall } from './service-call.js'
 
@@ -16,29 +22,21 @@ interface FetchHandler {
 /** Set where Next.js has wrapped `fetch`. Its wrapper drops a dispatcher that comes with a `Request`. */
 const NEXTJS_MARK = Symbol.for('next-patch')
 
-let hasDispatchers: boolean | undefined
+let readsDispatcher: boolean | undefined
 
-/**
- * Sends the call's request.
- *
- * @param init overrides the request's settings.
- * @param isStream whether the body can be sent only once.
- */
-export function fetchFromService(
-  call: ServiceCall,
-  init: RequestInit,
-  isStream: boolean,
-): Promise<Response> {
-  hasDispatchers ??= readsDispatcher()
-  return (hasDispatchers ? fetchWithDispatcher : fetchByAddress)(call, init, isStream)
+/** Whether the transport reads the request itself, and so needs it as a `Request`. */
+export function needsRequest(): boolean {
+  return !hasDispatchers() || Boolean(Reflect.get(globalThis, NEXTJS_MARK))
+}
+
+/** Sends the call's request. */
+export function fetchFromService(call: ServiceCall): Promise<Response> {
+  return hasDispatchers() ? fetchWithDispatcher(call) : fetchByAddress(call)
 }
 
 /** Calls `fetch` once, with the service's URL, so that it handles bodies and redirects itself. */
-async function fetchWithDispatcher(
-  call: ServiceCall,
-  init: RequestInit,
-  isStream: boolean,
-): Promise<Response> {
+async function fetchWithDispatcher(call: ServiceCall): Promise<Response> {
+  const { input, init, signal } = call.request
   const given = init.dispatcher as HttpAgent | undefined
   let failure: ConclaveError | undefined
   const dispatcher = {
@@ -46,17 +44,16 @@ async function fetchWithDispatcher(
     isMockActive: readProperty(given ?? getGlobalAgent(1), 'isMockActive'),
     dispatch(request: DispatchOptions, handler: FetchHandler): boolean {
       route(call, given, request, handler).catch((error) => {
-        if (error instanceof ConclaveError && !call.request.signal.aborted) failure = error
+        if (error instanceof ConclaveError && !signal?.aborted) failure = error
         reportError(handler, error)
       })
       return true
     },
   }
-  const { request } = call
-  const options = { ...init, dispatcher: dispatcher as never }
   try {
-    if (!Reflect.get(globalThis, NEXTJS_MARK)) return await fetch(request, options)
-    return await fetch(request.url, { ...options, ...(await readOptions(request, isStream)) })
+    if (!needsRequest()) return await fetch(input, { ...init, dispatcher: dispatcher as never })
+    const options = await readOptions(call.request)
+    return await fetch((input as Request).url, { ...options, dispatcher: dispatcher as never })
   } catch (error) {
     throw failure ?? error
   }
@@ -73,18 +70,17 @@ async function route(
   if (!(await call.isService(url)))
     return (given ?? getGlobalAgent(version)).dispatch(request, handler)
   const agent = given ?? getDirectAgent(version)
-  return call.send(
-    url.host,
-    (target) =>
-      new Promise((resolve) =>
-        new HttpAttempt({
-          ...{ ...target, host: url.host, agent, request, handler },
-          isGlobalAgent: given === undefined,
-          onResponse: resolve,
-          onFailure: (failure) =>
-            failure.stage === 'responding' ? reportError(handler, failure.error) : resolve(failure),
-        }).send(),
-      ),
+  return call.send(url.host, (target, end) =>
+    new HttpAttempt(target, {
+      host: url.host,
+      agent,
+      isGlobalAgent: given === undefined,
+      request,
+      handler,
+      onResponse: end,
+      onFailure: (failure) =>
+        failure.stage === 'responding' ? reportError(handler, failure.error) : end(failure),
+    }).send(),
   )
 }
 
@@ -93,34 +89,32 @@ function reportError(handler: FetchHandler, error: unknown): void {
   else handler.onResponseError?.(null, error)
 }
 
-function readsDispatcher(): boolean {
-  let isRead = false
+function hasDispatchers(): boolean {
+  if (readsDispatcher !== undefined) return readsDispatcher
+  readsDispatcher = false
   const get = () => {
-    isRead = true
+    readsDispatcher = true
   }
   new Request('http://localhost', Object.defineProperty({}, 'dispatcher', { get }))
-  return isRead
+  return readsDispatcher
 }
 
 /** For Bun and Deno, which have no dispatchers: calls `fetch` with the URL of each instance. */
-async function fetchByAddress(
-  call: ServiceCall,
-  init: RequestInit,
-  isStream: boolean,
-): Promise<Response> {
-  const { url, method } = call.request
+async function fetchByAddress(call: ServiceCall): Promise<Response> {
+  const { input, init, method, isStream } = call.request
+  const { url } = input as Request
   const { host, pathname, search } = new URL(url)
-  const options = { ...init, ...(await readOptions(call.request, isStream)) }
+  const options = await readOptions(call.request)
   let response!: Response
   let isOwn = false
   if (options.body instanceof ReadableStream)
     options.body = watchUpload(options.body, () => {
       isOwn = true
     })
-  await call.send(host, async ({ instance }) => {
+  const attempt = async (origin: string): Promise<number | AttemptFailure> => {
     const isRepeatable = isSafeMethod(method)
     try {
-      response = await fetch(`${createOrigin(instance, url)}${pathname}${search}`, options)
+      response = await fetch(`${origin}${pathname}${search}`, options)
       return response.status
     } catch (thrown) {
       // A refused connection may be that of a redirect.
@@ -129,7 +123,8 @@ async function fetchByAddress(
       const stage = isFinal ? 'responding' : 'sent'
       return { error, stage, isAbandoned: false, isOwn, isRepeatable }
     }
-  })
+  }
+  await call.send(host, ({ instance }, end) => attempt(createOrigin(instance, url)).then(end))
   return response
 }
 
@@ -148,8 +143,17 @@ function watchUpload(body: ReadableStream, onError: () => void): ReadableStream 
 }
 
 /** Returns the options with which `fetch` sends a request when it gets a URL instead of the `Request`. */
-async function readOptions(request: Request, isStream: boolean): Promise<RequestInit> {
+async function readOptions({ input, init, isStream }: FetchArguments): Promise<RequestInit> {
+  const request = input as Request
   const { method, headers, signal, integrity, cache } = request
   const body = isStream ? request.body : request.body && (await request.arrayBuffer())
-  return { method, headers, signal, integrity, body, ...(cache !== 'default' && { cache }) }
+  return {
+    ...init,
+    method,
+    headers,
+    signal,
+    integrity,
+    body,
+    ...(cache !== 'default' && { cache }),
+  }
 }

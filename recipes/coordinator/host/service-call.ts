@@ -1,21 +1,17 @@
-/** Chooses the instances for one call to `Coordinator.fetch`, and decides what may be repeated. */
+/** The retry policy of `Coordinator.fetch`: waits for an instance, and repeats safe requests. */
 
-import type { Clock, ConclaveError } from '../../../client/index.js'
-import { getRunningClock, readProperty, sleep } from '../../../client/internal.js'
-import { isTransient } from '../../core/errors.js'
+import { readProperty } from '../../../client/internal.js'
 import {
   type AttemptFailure,
-  type AttemptOptions,
+  type AttemptTarget,
   isConnectError,
   isGatewayFailure,
   isSafeMethod,
-  listExcluded,
 } from '../../registry/host/http-attempt.js'
+import { sendWithRetries } from '../../registry/host/http-retries.js'
 import type { HttpServices } from '../../registry/http-services.js'
-import type { Instance } from '../../registry/instance.js'
-import { CANCELLATION, isTimeout, type PickedInstance } from '../../registry/picked.js'
-import type { Service } from '../../registry/service.js'
-import { createUnreachableError, limitLoad, NONE_IS_UP, RETRY_MS } from '../service-lookup.js'
+import { InstancePicker, type PickerOptions, type Target } from '../../registry/instance-picker.js'
+import type { FetchArguments } from './fetch-arguments.js'
 
 /** Upper bound on the times that a request is repeated after its connection broke. */
 const REPEATS_MAX = 2
@@ -24,39 +20,29 @@ const MOVES_MAX = 16
 
 const BROKEN = /^(ECONNRESET|EPIPE|E(HOST|NET)UNREACH|ETIMEDOUT|UND_ERR_SOCKET)$/
 
-/** Sends a request to an instance. Resolves with the status of the response, or with the failure. */
+/** Sends a request to an instance, and calls `end` with the status of the response or the failure. */
 export type SendAttempt = (
-  target: Pick<AttemptOptions, 'service' | 'instance' | 'tried' | 'mayRepeat'>,
-) => Promise<number | AttemptFailure>
-
-interface Target {
-  readonly service: Service
-  readonly instance: Instance
-  readonly picked?: PickedInstance
-}
+  target: AttemptTarget,
+  end: (result: number | AttemptFailure) => void,
+) => void
 
 /** One call, which has a further request for each redirect. */
 export class ServiceCall {
-  readonly request: Request
+  readonly request: FetchArguments
   readonly #services: HttpServices
-  readonly #clock: Clock
   readonly #waitMs: number
-  readonly #getKey: (service: Service) => string | undefined
+  readonly #getKey: PickerOptions['getKey']
   /** The instance of each service that has responded. Only it may have what it redirects to. */
   readonly #responders = new Map<string, Target>()
-  /** Why the last pick could have found no instance. */
-  #lack = NONE_IS_UP
 
   constructor(
     services: HttpServices,
-    clock: Clock,
-    request: Request,
+    request: FetchArguments,
     waitMs: number,
-    getKey: (service: Service) => string | undefined,
+    getKey: PickerOptions['getKey'],
   ) {
     this.request = request
     this.#services = services
-    this.#clock = clock
     this.#waitMs = waitMs
     this.#getKey = getKey
   }
@@ -66,80 +52,47 @@ export class ServiceCall {
     if (port !== '') return false
     if (this.#responders.size === 0 || this.#responders.has(hostname)) return true
     if (/[.:]/.test(hostname)) return false
-    return this.#useService(hostname, this.#waitMs, ({ size }) => size > 0).catch(() => false)
+    const requested = { name: hostname, isHost: true }
+    if (this.#services.find(requested) !== undefined) return true
+    return this.#services.load(requested, ({ size }) => size > 0).catch(() => false)
   }
 
   /** Tries the instances of a service until one responds. */
-  async send(name: string, attempt: SendAttempt): Promise<void> {
-    const { signal } = this.request
-    const clock = getRunningClock(this.#clock)
-    const endMs = clock.now() + this.#waitMs
-    let tried: Instance[] = []
-    let [repeats, moves] = [0, 0]
-    let cause: unknown
-    let silence: Error | undefined
-    for (let target = this.#responders.get(name); ; target = undefined) {
-      signal.throwIfAborted()
-      target ??= await this.#pick(name, tried, endMs - clock.now()).catch((error) => {
-        if (!isTransient(error)) throw error
-        if (tried.length === 0) cause = error
-        return undefined
-      })
-      if (target === undefined) {
-        if (silence !== undefined) throw silence
-        if (clock.now() >= endMs) throw this.#createUnavailableError(name, tried, cause)
-        await sleep(this.#clock, RETRY_MS, signal)
-        tried = []
-        continue
-      }
-      const { service, instance, picked } = target
-      tried.push(instance)
-      const result = await attempt({ service, instance, tried, mayRepeat: moves < MOVES_MAX })
-      if (typeof result === 'number') {
-        picked?.done(isGatewayFailure(result) ? `status ${result}` : undefined)
-        this.#responders.set(name, { service, instance })
-        return
-      }
-      const { error, stage, isAbandoned, isOwn, isRepeatable } = result
-      if (signal.aborted) picked?.done(isTimeout(signal.reason) ? 'timeout' : CANCELLATION)
-      else if (isOwn) picked?.[Symbol.dispose]()
-      else picked?.done(error)
-      if (isOwn || stage === 'responding') throw error
-      const mayRepeat = isAbandoned
-        ? moves++ < MOVES_MAX
-        : isBroken(error) && repeats++ < REPEATS_MAX
-      if (!isConnectError(error) && !(isRepeatable && mayRepeat)) throw error
-      if (isAbandoned && stage === 'sent') silence = error
-      cause = error
-    }
-  }
-
-  #pick(name: string, tried: readonly Instance[], leftMs: number): Promise<Target> {
-    return this.#useService(name, leftMs, (service) => {
-      this.#lack = service.protocolMismatch ?? NONE_IS_UP
-      const picked = service.pick({
-        key: this.#getKey(service),
-        exclude: listExcluded(service, tried),
-      })
-      return { service, instance: picked.instance, picked }
+  send(name: string, attempt: SendAttempt): Promise<void> {
+    const { method, signal } = this.request
+    const picker = new InstancePicker(this.#services, {
+      name,
+      isHost: true,
+      waitMs: this.#waitMs,
+      signal,
+      getKey: this.#getKey,
+      first: this.#responders.get(name),
+      // A redirect shows that the first request was carried out.
+      outcomeUnknown: this.#responders.size > 0 && !isSafeMethod(method),
+    })
+    let repeats = 0
+    let moves = 0
+    return sendWithRetries(picker, {
+      send: ({ service, instance }, end) =>
+        attempt(
+          { service, instance, tried: picker.tried, mayRepeat: moves < MOVES_MAX },
+          (result) => {
+            if (typeof result === 'number') {
+              this.#responders.set(name, { service, instance })
+              return end({ status: result })
+            }
+            const abort = signal?.aborted ? { reason: signal.reason, wasWaiting: true } : undefined
+            end({ failure: result, abort })
+          },
+        ),
+      isFailure: isGatewayFailure,
+      shouldRetry({ error, stage, isAbandoned, isOwn, isRepeatable }) {
+        if (isOwn || stage === 'responding') return false
+        if (isAbandoned) return isRepeatable && moves++ < MOVES_MAX
+        if (isConnectError(error)) return true
+        const isBroken = BROKEN.test(String(readProperty(error, 'code')))
+        return isRepeatable && isBroken && repeats++ < REPEATS_MAX
+      },
     })
   }
-
-  async #useService<T>(name: string, leftMs: number, use: (service: Service) => T): Promise<T> {
-    const requested = { name, isHost: true }
-    const service = this.#services.find(requested)
-    if (service !== undefined) return use(service)
-    return this.#services.load(requested, use, limitLoad(this.#waitMs, leftMs))
-  }
-
-  #createUnavailableError(name: string, tried: readonly Instance[], cause: unknown): ConclaveError {
-    // A redirect shows that the first request was carried out.
-    const outcomeUnknown = this.#responders.size > 0 && !isSafeMethod(this.request.method)
-    const lack = tried.length === 0 ? this.#lack : 'no instance accepted a connection'
-    return createUnreachableError(name, this.#waitMs, lack, cause, outcomeUnknown)
-  }
-}
-
-function isBroken(error: unknown): boolean {
-  return !isConnectError(error) && BROKEN.test(String(readProperty(error, 'code')))
 }

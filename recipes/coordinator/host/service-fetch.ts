@@ -10,13 +10,14 @@ import {
   nextTurn,
 } from '../../../client/internal.js'
 import { RunningWork } from '../../core/callbacks/running-work.js'
-import { isSafeMethod } from '../../registry/host/http-attempt.js'
 import { HTTP_PROTOCOLS, HttpServices } from '../../registry/http-services.js'
+import { LOAD_MS } from '../../registry/instance-picker.js'
 import type { Registry } from '../../registry/registry.js'
 import type { Service } from '../../registry/service.js'
 import type { DiscoveryOptions } from '../options.js'
-import { chooseKey, LOAD_MS, WAIT_MS } from '../service-lookup.js'
-import { fetchFromService } from './fetch-transports.js'
+import { chooseKey, WAIT_MS } from '../service-lookup.js'
+import { readArguments } from './fetch-arguments.js'
+import { fetchFromService, needsRequest } from './fetch-transports.js'
 import { ServiceCall } from './service-call.js'
 
 /** Options for `Coordinator.fetch`: those of the global `fetch`, and two more. */
@@ -44,7 +45,7 @@ export class ServiceFetch {
   /** See `Coordinator.fetch`. */
   async fetch(input: string | URL | Request, options: FetchOptions): Promise<Response> {
     const url = parseUrl(input instanceof Request ? input.url : input)
-    const response = this.#request(input, options ?? {})
+    const response = this.#request(input instanceof Request ? input : url.href, options ?? {})
     // The caller gets the errors, from the response or from its body.
     const end = this.pending.add(url.hostname)
     this.#waitUntilRead(response).then(end, end)
@@ -63,27 +64,19 @@ export class ServiceFetch {
     if (body?.locked) await finished(body as never)
   }
 
-  #request(input: string | URL | Request, options: FetchOptions): Promise<Response> {
+  #request(input: string | Request, options: FetchOptions): Promise<Response> {
     checkObject(options, 'The options of fetch()', "{ method: 'POST' }")
-    // `rest` has the options of other runtimes, and of frameworks that wrap `fetch`.
-    const { waitMs = WAIT_MS, key, dispatcher, body, headers: _, signal: __, ...rest } = options
+    const { waitMs = WAIT_MS, key } = options
     checkNotNegative(waitMs, 'waitMs')
-    const request = new Request(input, options)
-    const { method, referrer, referrerPolicy } = request
-    const mayFollow =
-      isSafeMethod(method) || input instanceof Request || options.redirect !== undefined
-    const redirect = mayFollow ? request.redirect : 'manual'
-    // `fetch` resets the referrer of a request that comes with options.
-    const init = { ...rest, redirect, referrer, referrerPolicy, ...(dispatcher && { dispatcher }) }
+    const request = readArguments(input, options, needsRequest())
     const getKey = (service: Service) => chooseKey(service, this.#options, key)
-    const call = new ServiceCall(this.#services, this.#client.clock, request, waitMs, getKey)
-    return fetchFromService(call, init, Symbol.asyncIterator in Object(body))
+    return fetchFromService(new ServiceCall(this.#services, request, waitMs, getKey))
   }
 }
 
 function parseUrl(target: string | URL): URL {
-  const url = URL.canParse(String(target)) ? new URL(target) : undefined
-  if (url === undefined || !/^https?:$/.test(url.protocol) || url.port !== '')
+  const url = URL.parse(String(target))
+  if (url === null || !/^https?:$/.test(url.protocol) || url.port !== '')
     throw invalidArgument(
       `The URL must have the name of a service as its host, and no port, like 'http://billing/invoices', not ${describeValue(target)}.`,
     )

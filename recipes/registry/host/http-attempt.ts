@@ -5,7 +5,8 @@
 
 import { ConclaveError } from '../../../client/index.js'
 import { readProperty } from '../../../client/internal.js'
-import { hasSameAddress, type Instance } from '../instance.js'
+import type { Instance } from '../instance.js'
+import { listExcluded } from '../instance-picker.js'
 import type { Service } from '../service.js'
 import { type DispatchOptions, listAddressings } from './http-addressing.js'
 import { describeSilence, type PendingRequest, SilenceMonitor } from './silence-monitor.js'
@@ -27,10 +28,18 @@ export interface AttemptFailure {
   readonly isRepeatable: boolean
 }
 
-/** Options for an {@link HttpAttempt}. */
-export interface AttemptOptions {
+/** The instance that an {@link HttpAttempt} goes to, and the alternatives to it. */
+export interface AttemptTarget {
   readonly service: Service
   readonly instance: Instance
+  /** The instances that the caller has tried, including this one. */
+  readonly tried: readonly Instance[]
+  /** Whether the caller has attempts left. */
+  readonly mayRepeat: boolean
+}
+
+/** Options for an {@link HttpAttempt}. */
+export interface AttemptOptions {
   /** See {@link listAddressings}. */
   readonly host: string | undefined
   readonly agent: HttpAgent
@@ -39,21 +48,32 @@ export interface AttemptOptions {
   readonly request: DispatchOptions
   /** A handler with either of undici's interfaces. It gets all events except errors. */
   readonly handler: object
-  /** The instances that the caller has tried, including this one. */
-  readonly tried: readonly Instance[]
-  /** Whether the caller has attempts left. */
-  readonly mayRepeat: boolean
-  onResponse?(status: number): void
+  /** Called with the final status, before the handler gets it. */
+  onResponse(status: number): void
+  /** Called when the response is complete or the connection is upgraded, before the handler is. */
+  onEnd?(): void
   onFailure(failure: AttemptFailure): void
 }
 
-/** The methods of a handler for each event. The calls of undici 7 use the first ones. */
+/** The methods of a handler, with their events. */
 const HANDLER_METHODS = Object.entries({
-  start: ['onConnect', 'onRequestStart'],
-  headers: ['onHeaders', 'onResponseStart'],
-  data: ['onData', 'onResponseData', 'onResponseStarted'],
-  end: ['onComplete', 'onResponseEnd', 'onUpgrade', 'onRequestUpgrade'],
-  error: ['onError', 'onResponseError'],
+  onRequestStart: 'start',
+  onResponseStarted: 'data',
+  onResponseStart: 'headers',
+  onResponseData: 'data',
+  onResponseEnd: 'end',
+  onRequestUpgrade: 'end',
+  onResponseError: 'error',
+})
+/** The same for the older interface, which the calls of undici 7 use. */
+const LEGACY_HANDLER_METHODS = Object.entries({
+  onConnect: 'start',
+  onResponseStarted: 'data',
+  onHeaders: 'headers',
+  onData: 'data',
+  onComplete: 'end',
+  onUpgrade: 'end',
+  onError: 'error',
 })
 
 const CONNECT_ERROR_CODE =
@@ -69,8 +89,16 @@ const lastAddressings = new WeakMap<Instance, number>()
 
 type Abort = (reason: Error) => void
 
+/** The part of undici's controller of a request that is used here. */
+interface Controller {
+  readonly aborted: boolean
+  readonly paused: boolean
+  readonly abort: Abort
+}
+
 /** One attempt to send a request. */
 export class HttpAttempt implements PendingRequest {
+  readonly #target: AttemptTarget
   readonly #options: AttemptOptions
   readonly #addressings: readonly DispatchOptions[]
   readonly #monitor: SilenceMonitor
@@ -79,11 +107,14 @@ export class HttpAttempt implements PendingRequest {
   readonly #wasUsable: boolean
   #addressing: number
   #stage: AttemptFailure['stage'] = 'connecting'
-  #abort: Abort | undefined
+  #control: Abort | Controller | undefined
+  #isWritten = false
   #error: Error | undefined
 
-  constructor(options: AttemptOptions) {
-    const { service, instance, request, host, agent, isGlobalAgent } = options
+  constructor(target: AttemptTarget, options: AttemptOptions) {
+    const { service, instance } = target
+    const { request, host, agent, isGlobalAgent } = options
+    this.#target = target
     this.#options = options
     this.#wasUsable = service.mayUse(instance)
     this.#addressings = listAddressings(request, instance, host)
@@ -93,6 +124,16 @@ export class HttpAttempt implements PendingRequest {
     const first = isGlobalAgent || 'stats' in agent ? 0 : Math.max(0, byAddress)
     this.#addressing = lastAddressings.get(instance) ?? first
     this.#monitor = SilenceMonitor.add(service, instance, this)
+  }
+
+  /** Undefined until there is a connection, and with the older interface. */
+  get controller(): Controller | undefined {
+    return typeof this.#control === 'function' ? undefined : this.#control
+  }
+
+  /** Whether the request was written, and the caller has not paused the response. */
+  get isWaiting(): boolean {
+    return this.#isWritten && !this.controller?.paused
   }
 
   /** @returns same as `Dispatcher.dispatch`. */
@@ -107,14 +148,14 @@ export class HttpAttempt implements PendingRequest {
   }
 
   onVanished(): void {
-    const { service, tried, mayRepeat } = this.#options
+    const { service, tried, mayRepeat } = this.#target
     if (!mayRepeat || !this.#isRepeatable()) return
     const excluded = listExcluded(service, tried)
     if (service.pickable().some(({ id }) => !excluded.includes(id))) this.onSilent()
   }
 
   onSilent(): void {
-    const message = describeSilence(this.#options.instance)
+    const message = describeSilence(this.#target.instance)
     const outcomeUnknown = !this.#isRepeatable()
     this.#fail(new ConclaveError('unavailable', message, { outcomeUnknown }), true)
   }
@@ -122,33 +163,35 @@ export class HttpAttempt implements PendingRequest {
   #wrapHandler(): object {
     const { handler } = this.#options
     const wrapped: Record<string, unknown> = {}
-    for (const [event, names] of HANDLER_METHODS)
-      for (const name of names) {
-        const method = Reflect.get(handler, name)
-        if (typeof method !== 'function') continue
-        wrapped[name] = (...args: unknown[]) =>
-          this.#observe(event, args) ? method.apply(handler, args) : undefined
+    const methods = 'onRequestStart' in handler ? HANDLER_METHODS : LEGACY_HANDLER_METHODS
+    for (const [name, event] of methods)
+      wrapped[name] = (...args: unknown[]) => {
+        if (!this.#observe(event, args)) return undefined
+        const result = Reflect.get(handler, name)?.apply(handler, args)
+        // A caller that has given up aborts the request as soon as it has a connection.
+        if (event === 'start') this.#isWritten = true
+        return result
       }
     return wrapped
   }
 
   /** Returns whether to pass the event on. The newer interface has a controller as first argument. */
   #observe(event: string, args: readonly unknown[]): boolean {
-    if (event === 'start') this.#handleStart(args[0] as Abort | { abort: Abort })
+    if (event === 'start') this.#handleStart(args[0] as Abort | Controller)
     else if (this.#error !== undefined) return false
     else if (event === 'error') this.#handleError(args.at(-1) as Error)
     else if (event === 'headers') this.#handleStatus(args.find(Number.isInteger) as number)
     else if (event === 'data') this.#monitor.reset()
-    else this.#monitor.remove(this)
+    else this.#handleEnd()
     return event !== 'error' && this.#error === undefined
   }
 
-  #handleStart(control: Abort | { abort: Abort }): void {
-    const { service, instance } = this.#options
+  #handleStart(control: Abort | Controller): void {
+    const { service, instance } = this.#target
     // While the attempt was connecting, the address may have passed to another program.
     if (this.#stage === 'connecting' && this.#wasUsable && !service.mayUse(instance))
       this.onSilent()
-    this.#abort = typeof control === 'function' ? control : (reason) => control.abort(reason)
+    this.#control = control
     // An attempt that was given up while it connected must send nothing.
     if (this.#error !== undefined) this.#abort(this.#error)
     if (this.#stage === 'connecting') this.#stage = 'sent'
@@ -158,7 +201,17 @@ export class HttpAttempt implements PendingRequest {
   #handleStatus(status: number): void {
     if (status < 200) return
     this.#stage = 'responding'
-    this.#options.onResponse?.(status)
+    this.#options.onResponse(status)
+  }
+
+  #handleEnd(): void {
+    this.#monitor.remove(this)
+    this.#options.onEnd?.()
+  }
+
+  #abort(reason: Error): void {
+    if (typeof this.#control === 'function') this.#control(reason)
+    else this.#control?.abort(reason)
   }
 
   #handleError(error: Error): void {
@@ -197,17 +250,11 @@ export class HttpAttempt implements PendingRequest {
     if (this.#error !== undefined) return
     this.#error = error
     this.#monitor.remove(this)
-    if (isAbandoned) this.#abort?.(error)
-    const [isRepeatable, isOwn] = [this.#isRepeatable(), !isAbandoned && this.#isOwn(error)]
+    if (isAbandoned) this.#abort(error)
+    const isRepeatable = this.#isRepeatable()
+    const isOwn = !isAbandoned && this.#isOwn(error)
     this.#options.onFailure({ error, stage: this.#stage, isAbandoned, isOwn, isRepeatable })
   }
-}
-
-/** Returns the ids of the tried instances, except those that have a new address by now. */
-export function listExcluded(service: Service, tried: readonly Instance[]): string[] {
-  return tried
-    .filter((one) => hasSameAddress(one, service.findStored(one.id) ?? one))
-    .map(({ id }) => id)
 }
 
 /** Whether a status counts as a failure for the circuit breaker. */
