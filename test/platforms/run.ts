@@ -1,6 +1,6 @@
 /** Runs programs on the platform or runtime under test. */
 
-import { type SpawnOptions, spawn } from 'node:child_process'
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,23 +23,37 @@ export interface Result {
   readonly output: string
 }
 
+/** A running program. */
+export interface Running {
+  readonly child: ChildProcess
+  readonly ended: Promise<Result>
+  readOutput(): string
+}
+
 /** Creates a directory that is removed after the tests. */
 export function createDirectory(): string {
   return mkdtempSync(join(root, 'd'))
 }
 
-/** Runs a program to its end. */
-export async function run(
-  [program, ...args]: readonly string[],
-  options: SpawnOptions = {},
-): Promise<Result> {
-  const path = join(createDirectory(), 'output')
-  const output = openSync(path, 'a')
-  const child = spawn(program!, args, { ...options, stdio: ['ignore', output, output] })
-  closeSync(output)
+/** Starts a program. Its streams are files. */
+export function start([program, ...args]: readonly string[], options: SpawnOptions = {}): Running {
+  const directory = createDirectory()
+  const path = join(directory, 'output')
+  const [input, output] = [openSync(join(directory, 'input'), 'w+'), openSync(path, 'a')]
+  const child = spawn(program!, args, { ...options, stdio: [input, output, output] })
+  for (const fd of [input, output]) closeSync(fd)
   endWithParent(child)
-  const [code, signal] = await once(child, 'exit')
-  return { status: code ?? signal, output: readFileSync(path, 'utf8') }
+  const readOutput = () => readFileSync(path, 'utf8')
+  const ended = once(child, 'exit').then(([code, signal]) => ({
+    status: code ?? signal,
+    output: readOutput(),
+  }))
+  return { child, ended, readOutput }
+}
+
+/** Runs a program to its end. */
+export function run(argv: readonly string[], options: SpawnOptions = {}): Promise<Result> {
+  return start(argv, options).ended
 }
 
 /** Runs a command that starts {@link DISK_PROGRAM}, in a new directory unless `cwd` is set. */
