@@ -41,7 +41,8 @@ export function findServers(): BenchmarkServer[] {
   return servers
 }
 
-function findEtcdServer(): BenchmarkServer | undefined {
+/** Returns etcd, if it is on the PATH or in `ETCD_BIN`. */
+export function findEtcdServer(): BenchmarkServer | undefined {
   const binary = findEtcd()
   if (binary === undefined) return undefined
   const { status, stdout } = spawnSync(binary, ['--version'], { encoding: 'utf8' })

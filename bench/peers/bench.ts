@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- peers`: compares the recipes with redlock, BullMQ, rate-limiter-flexible and
- * PostgreSQL's advisory locks. Each round starts new servers, and the contenders take turns.
+ * `npm run bench -- peers`: compares the recipes with redlock, etcd3, BullMQ, rate-limiter-flexible
+ * and PostgreSQL's advisory locks. Each round starts new servers, and the contenders take turns.
  */
 
 import { cpus } from 'node:os'
@@ -15,11 +15,11 @@ import { formatRatios, markdown, median } from '../report.js'
 import { measureFleets } from './fleet.js'
 import { type Measure, type PeerRow, ROWS, type Timing } from './rows.js'
 
-const GROUPS = ['fleet', 'lock', 'queue', 'backlog', 'limiter', 'wait'] as const
+const GROUPS = ['fleet', 'lock', 'etcd', 'queue', 'backlog', 'limiter', 'wait'] as const
 
 const USAGE = `npm run bench -- peers [options]
 
-Needs redis-server and postgres, on the PATH or in REDIS_BIN and POSTGRES_BIN.
+Needs redis-server, postgres and etcd, on the PATH or in REDIS_BIN, POSTGRES_BIN and ETCD_BIN.
 
   --only LIST   some of ${GROUPS.join(',')}
   --rounds N    rounds, of which the median counts (3)

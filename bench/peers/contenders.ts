@@ -2,12 +2,14 @@
 
 import { randomUUID } from 'node:crypto'
 import { Queue as BullQueue, Worker } from 'bullmq'
+import { Etcd3 } from 'etcd3'
 import { Redis } from 'ioredis'
 import pg from 'pg'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
 import { type Client, connect } from '../../client/index.js'
 import { Coordinator, Mutex, type RateLimit, type RateLimiterOptions } from '../../recipes/index.js'
-import { conclave } from '../benchmark-cluster.js'
+import { UsageError } from '../../test/support/command-line.js'
+import { conclave, findEtcdServer } from '../benchmark-cluster.js'
 import { createRedlock } from './redlock.js'
 import { type PeerServer, startPostgres, startRedis } from './servers.js'
 
@@ -80,15 +82,29 @@ export class Contenders {
     }
   }
 
-  /** Spreads the callers over this many clients, as do the next three methods. */
-  async orderLock(clients: number): Promise<NamedCall> {
-    const apps = await this.#openInstances(clients)
+  /** Spreads the callers over this many clients, as do the next four methods. */
+  async orderLock(clients: number, members = 1): Promise<NamedCall> {
+    const apps = await this.#openInstances(clients, members)
     return (name, caller) => apps[caller % clients]!.lock(['order', name], () => {})
   }
 
   async orderRedlock(clients: number): Promise<NamedCall> {
     const redlocks = (await this.#openRedisClients(clients)).map((one) => createRedlock([one]))
     return (name, caller) => redlocks[caller % clients]!.using([name], LOCK_TTL_MS, async () => {})
+  }
+
+  /** @throws UsageError if etcd is not installed. */
+  async orderEtcd3(clients: number, members: number): Promise<NamedCall> {
+    const etcd = findEtcdServer()
+    if (etcd === undefined)
+      throw new UsageError('etcd is not on the PATH: install it, or set ETCD_BIN')
+    const { endpoints, stop } = await etcd.start(members)
+    const all = Array.from({ length: clients }, () => new Etcd3({ hosts: [...endpoints] }))
+    this.#cleanups.push(stop, ...all.map((one) => () => one.close()))
+    return (name, caller) => {
+      const lock = all[caller % clients]!.lock(`order/${name}`).ttl(LOCK_TTL_MS / 1_000)
+      return lock.do(() => {})
+    }
   }
 
   async rateLimiter(clients: number, rate: RateLimiterOptions): Promise<NamedCall> {
@@ -120,8 +136,8 @@ export class Contenders {
     for (const cleanup of this.#cleanups.splice(0).reverse()) await cleanup()
   }
 
-  async #openInstances(length: number): Promise<Coordinator[]> {
-    const endpoints = [...(await this.#connect(1)).endpoints]
+  async #openInstances(length: number, members = 1): Promise<Coordinator[]> {
+    const endpoints = [...(await this.#connect(members)).endpoints]
     const options = { service: 'bench', endpoints, clientOptions: { env: {} } }
     const apps = Array.from(
       { length },

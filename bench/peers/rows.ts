@@ -1,4 +1,4 @@
-/** The workloads of the comparison with Redis and PostgreSQL. */
+/** The workloads of the comparison with Redis, PostgreSQL and etcd. */
 
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { closedLoop, createTimedWorkload, Tally } from '../closed-loop.js'
@@ -25,7 +25,7 @@ export type Measure = (contenders: Contenders, timing: Timing) => Promise<number
 /** A row of the table. */
 export interface PeerRow {
   /** Value of `--only` that selects the row. */
-  readonly group: 'lock' | 'queue' | 'backlog' | 'limiter' | 'wait'
+  readonly group: 'lock' | 'etcd' | 'queue' | 'backlog' | 'limiter' | 'wait'
   readonly workload: string
   readonly members: number
   readonly peerName: string
@@ -74,6 +74,14 @@ export const ROWS: readonly PeerRow[] = [
     peerName: 'redlock',
     ours: callsPerSecond((all) => all.orderLock(10), 10, String),
     peer: callsPerSecond((all) => all.orderRedlock(10), 10, String),
+  },
+  {
+    group: 'etcd',
+    workload: 'a lock per order, 10 clients',
+    members: 3,
+    peerName: 'etcd3, 3 etcd',
+    ours: callsPerSecond((all) => all.orderLock(10, 3), 10, String),
+    peer: callsPerSecond((all) => all.orderEtcd3(10, 3), 10, String),
   },
   queueRow('queue', 'enqueue, 100 callers', (queue, timing) =>
     measureRate(100, timing, (n) => queue.add({ n })),
