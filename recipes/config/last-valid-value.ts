@@ -96,6 +96,8 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   /** Revision of the last change, valid or not. */
   #revision = 0
   #isLoaded = false
+  /** Whether the keys have been read again since they were last decoded. */
+  #isRelisted = false
   #isClosed = false
   #staleSinceMs: number | undefined
   #onInvalid: ((error: ConclaveError) => void) | undefined
@@ -268,10 +270,9 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   #openCache(range: Range): Cache {
     const cache = this.client.cache(range).reopenAfterFailures(REOPEN_DELAY_MAX_MS)
     cache.on('synced', (revision) => this.#reload(revision))
-    // The keys have been read again, perhaps from a different store that is at the same revision.
-    // Resetting the revision keeps #reload() from skipping them.
+    // The keys may come from a different store that is at the same revision.
     cache.on('relisted', () => {
-      this.#revision = 0
+      this.#isRelisted = true
     })
     cache.on('change', ({ revision }) => this.#reload(revision))
     cache.on('disconnected', (error) => this.#markStale(error))
@@ -291,7 +292,8 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** Decodes the cache once per revision, even if that revision changed several keys. */
   #reload(revision: number): void {
-    if (this.#isLoaded && revision === this.#revision) return
+    if (this.#isLoaded && revision === this.#revision && !this.#isRelisted) return
+    this.#isRelisted = false
     this.#revision = revision
     const isFirst = !this.#isLoaded
     this.#isLoaded = true
