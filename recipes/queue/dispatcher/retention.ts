@@ -8,10 +8,9 @@
 import { type Op, op } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
 import { compareStrings, SortedList } from '../../core/sorted-list.js'
-import { KEPT_COUNT_MAX, type KeepRule } from '../store/keep.js'
+import { KEPT_COUNT_MAX, type KeepOptions, type KeepRule } from '../store/keep.js'
 import { toBatches, toRangeAfter } from '../store/key-batches.js'
 import { getEnding } from '../store/keys.js'
-import type { WorkerReport } from '../store/messages.js'
 import type { OutcomeRecord } from '../store/outcomes.js'
 import { type DeadRecord, parseRecord } from '../store/records.js'
 import { getFirstKeyValue } from '../store/responses.js'
@@ -41,8 +40,8 @@ export class Retention {
   }
 
   /** Called for each report of a worker, since items may have ended. */
-  onReport({ keep }: WorkerReport): void {
-    const rule = keep?.[this.#folder]
+  onReport(keep: KeepOptions): void {
+    const rule = keep[this.#folder]
     if (rule === undefined) return
     this.#rule = rule
     this.request()

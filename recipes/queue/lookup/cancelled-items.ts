@@ -9,10 +9,9 @@ import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { hasCode } from '../../core/errors.js'
 import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
-import { createGroupDepartures } from '../store/moves.js'
+import { createDeleteOps, createGroupDepartures } from '../store/moves.js'
 import { createOutcomeOps, getResultLeases, isKept } from '../store/outcomes.js'
 import { isUnchanged, type StoredItem } from '../store/stored-item.js'
-import { createDeleteOps } from './changes.js'
 import { createKeyReader, type Located, locateItems } from './locate.js'
 
 /** The queue of a cancelled item, with this process's option `keep`. */

@@ -13,6 +13,7 @@
 
 import { type Failure, recordFailure } from '../../core/failure-record.js'
 import type { ClaimMode, ItemRecord } from './records.js'
+import type { StoredItem } from './stored-item.js'
 
 /** What a claim writes, and what has to happen before the handler starts. */
 export interface PlannedAttempt {
@@ -25,7 +26,7 @@ export interface PlannedAttempt {
 }
 
 /** Returns how the last attempt of an unclaimed item ran, if its worker never returned the item. */
-export function findLostAttempt({ lastClaim, attempts }: ItemRecord): ClaimMode | undefined {
+function findLostAttempt({ lastClaim, attempts }: ItemRecord): ClaimMode | undefined {
   return lastClaim?.attempt === attempts ? lastClaim.mode : undefined
 }
 
@@ -41,23 +42,25 @@ function isSuspect(record: ItemRecord, attemptsMax: number): boolean {
 }
 
 /**
- * Plans the next attempt of an unclaimed item.
+ * Plans the next attempt of an unclaimed item. The record notes the holder, and the item's age, which
+ * its new key would lose.
  *
  * @param mode undefined if the program claims the item itself, without a consumer.
  */
 export function planAttempt(
-  stored: ItemRecord,
+  { record: stored, revision }: StoredItem,
   attemptsMax: number,
   mode: ClaimMode | undefined,
-  nonce: string,
+  { worker, sinceMs, nonce }: { worker: string; sinceMs: number; nonce: string },
 ): PlannedAttempt {
   const attempt = countAttempts(stored, attemptsMax) + 1
   if (attempt > attemptsMax || stored.isCancelled)
-    return { record: { ...stored }, preparation: 'end' }
+    return { record: { ...stored, worker, sinceMs, revision }, preparation: 'end' }
   const needsIsolation = mode !== undefined && isSuspect(stored, attemptsMax)
   const lastClaim = { attempt, mode: needsIsolation ? 'shared' : (mode ?? 'alone'), nonce }
+  const changes = { attempts: attempt, lastClaim, worker, sinceMs, revision }
   // A spread is slow if other properties follow it.
-  const record = Object.assign({}, withoutDelay(stored), { attempts: attempt, lastClaim })
+  const record = Object.assign({}, withoutDelay(stored), changes)
   if (needsIsolation) return { record, preparation: 'isolate' }
   return { record, preparation: mode === 'prefetched' && stored.attempts > 0 ? 'record' : 'none' }
 }

@@ -66,6 +66,8 @@ export function encodeOffer({ name }: QueueKeys, offer: Offer): string {
 /** Returns undefined if the value is in another format. */
 export function parseOffer(keys: QueueKeys, kv: KeyValue): Offer | undefined {
   const offer = parseRecord<OfferRecord>(kv, ['term', 'first', 'limitsRevision'])
-  const items = offer?.items.map(([key, ...rest]) => toStoredItem(keys, keys.name + key, ...rest))
+  const items = offer?.items.map(([key, record, created, modified]) =>
+    toStoredItem(keys, keys.name + key, record, created, modified),
+  )
   return offer && items && { ...offer, items }
 }

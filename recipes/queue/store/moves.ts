@@ -68,14 +68,15 @@ function createOldDeletions(keys: QueueKeys, id: string, record: ItemRecord): Op
   return hasInlineValue(record) ? [...ops, op.delete(keys.in('value', id))] : ops
 }
 
-/** Deletes an item, except for `value/<id>`; see `createDeleteOps` in ../lookup/changes.ts. */
-export function createRecordDeletions(keys: QueueKeys, item: StoredItem): Op[] {
+/** Deletes an item and its value; then also {@link createGroupDepartures}. */
+export function createDeleteOps(keys: QueueKeys, item: StoredItem): Op[] {
   const { id, record } = item
   const ops: Op[] = [op.delete(item.key)]
   if (record.id !== undefined) ops.push(op.delete(keys.in('at', id)))
   if (record.isCancelled) ops.push(op.delete(keys.in('cancelled', id)))
   if (item.folder === 'old') ops.push(...createOldDeletions(keys, id, record))
   if (record.group !== undefined) ops.push(op.delete(getActiveKey(keys, record.group, id)))
+  if (!hasInlineValue(record)) ops.push(op.delete(keys.in('value', id)))
   return ops
 }
 
@@ -127,7 +128,7 @@ export function createGroupCheck(keys: QueueKeys, hash: string): Op {
 }
 
 function hashDistinct(groups: readonly (string | undefined)[]): string[] {
-  return [...new Set(groups)].flatMap((group) => (group === undefined ? [] : hashName(group)))
+  return [...new Set(groups.filter((group) => group !== undefined))].map(hashName)
 }
 
 /** Deletes the keys that announce the waiting items of a group, or of all, if there are none. */

@@ -14,19 +14,13 @@ import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { onEnqueue } from '../producer/revision-floor.js'
 import { planAttempt } from '../store/attempts.js'
 import { type GuardedOutcome, isTooLarge, limitToSession } from '../store/guarded.js'
-import { readInlineValue } from '../store/item-value.js'
+import { hasInlineValue, readInlineValue } from '../store/item-value.js'
 import type { KeepOptions } from '../store/keep.js'
 import type { WorkerReport } from '../store/messages.js'
+import type { ItemRecord } from '../store/records.js'
 import { hasSucceeded } from '../store/responses.js'
-import { type Ack, ClaimBatch } from './claim-batch.js'
-import {
-  type Claim,
-  type ClaimTxn,
-  commitClaimTxn,
-  createClaim,
-  listConditions,
-} from './claim-txn.js'
-import type { Demand, Taker } from './demand.js'
+import { type Ack, type Claim, type ClaimTxn, commitClaimTxn, listConditions } from './claim-txn.js'
+import type { ClaimingConsumer, Demand, Taker } from './demand.js'
 import type { HeldClaims } from './held-claims.js'
 import type { Settler } from './item-claim.js'
 import type { Membership } from './membership.js'
@@ -38,6 +32,8 @@ import type { RetryRule } from './retry-rule.js'
  * conditions that all items share. A claim takes at least two.
  */
 const OPS_MAX = 122
+/** Upper bound on the values and results in one batch, in bytes. One item may exceed it. */
+const BYTES_MAX = 1024 * 1024
 /**
  * A worker asks for what it will claim in this time or this many round trips, within a bound.
  * Otherwise each fast handler would wait for a report and an offer. Asking for more saves offers,
@@ -49,7 +45,9 @@ const AHEAD_MAX = 400
 const REFUSED_RETRY_MS = 20
 
 /** An item that a batch claims, and the consumer or call that gets it. */
-export interface PlannedClaim<T> extends Claim, Taker<T> {}
+export interface PlannedClaim<T> extends Claim {
+  readonly consumer: ClaimingConsumer<T> | undefined
+}
 
 /** What a batcher needs from its claimer. */
 export interface BatcherHost<T> {
@@ -106,10 +104,12 @@ export class ClaimBatcher<T> implements Settler {
       : Math.min(this.#host.demand.count(), this.#opsMax >> 1)
   }
 
-  ack(ack: Omit<Ack, 'resolve'>): Promise<GuardedOutcome> {
-    if (this.#isBackingOff || !this.membership.alive) return Promise.resolve('rejected')
-    this.schedule()
-    return new Promise((resolve) => this.#acks.push({ ...ack, resolve }))
+  ack(ack: Ack): void {
+    if (this.#isBackingOff || !this.membership.alive) ack.resolve('rejected')
+    else {
+      this.#acks.push(ack)
+      this.schedule()
+    }
   }
 
   /** Sends a batch if needed, after all handlers that return in this turn of the event loop. */
@@ -149,10 +149,10 @@ export class ClaimBatcher<T> implements Settler {
     batch.addClaims(direct.length > 0 ? direct : offers.written, room)
     this.#giveBack(direct.slice(batch.used.length))
     const { takers, free } = this.#host.demand.plan(batch.acks, batch.claims.length)
-    const report = this.#createReport(batch, free)
-    const isSame = (['held', 'free', 'slots'] as const).every(
-      (name) => report[name] === this.#report[name],
-    )
+    const claims = this.#planClaims(batch, takers)
+    const report = this.#createReport(batch, claims, free)
+    const last = this.#report
+    const isSame = report.held === last.held && free === last.free && report.slots === last.slots
     if (
       this.#isBackingOff ||
       (isSame && batch.acks.length + batch.used.length === 0 && !offers.needsReport)
@@ -161,10 +161,7 @@ export class ClaimBatcher<T> implements Settler {
       return undefined
     }
     this.#acks.splice(0, batch.acks.length)
-    const claims = this.#planClaims(batch, takers)
-    const attempts = claims.filter(({ attempt }) => attempt.preparation !== 'end')
-    const claimed = (this.#report.claimed ?? 0) + attempts.length
-    return this.#send(batch, claims, Object.assign(report, { claimed }))
+    return this.#send(batch, claims, report)
   }
 
   /**
@@ -177,7 +174,7 @@ export class ClaimBatcher<T> implements Settler {
     return hasEnqueued && acks.length > 0 && this.#host.demand.getSize().concurrency === 1
   }
 
-  #createReport({ acks, claims, used }: ClaimBatch, free: number): WorkerReport {
+  #createReport({ acks, used }: ClaimBatch, claims: readonly Claim[], free: number): WorkerReport {
     const { concurrency, prefetch } = this.#host.demand.getSize()
     const held = this.#host.claims.size - acks.length + claims.length
     const heldMs = Math.max(
@@ -188,7 +185,11 @@ export class ClaimBatcher<T> implements Settler {
     if (acks.length > 0)
       ahead = Math.min(AHEAD_MAX, Math.floor(concurrency * Math.min(trips, AHEAD_TRIPS)))
     const mark = used.at(-1)?.mark ?? this.#report
-    for (const { item } of claims) this.#itemKeep = item.record.terms?.keep ?? this.#itemKeep
+    let { claimed = 0 } = this.#report
+    for (const { item, attempt } of claims) {
+      this.#itemKeep = item.record.terms?.keep ?? this.#itemKeep
+      if (attempt.preparation !== 'end') claimed++
+    }
     const { owner, service } = this.membership.identity
     return {
       owner,
@@ -200,6 +201,7 @@ export class ClaimBatcher<T> implements Settler {
       ahead: ahead || undefined,
       term: mark.term,
       used: mark.used,
+      claimed,
       acked: this.counts.acked + acks.length,
       failed: this.counts.failed || undefined,
       keep: (this.keep ?? this.#itemKeep) && { ...this.#itemKeep, ...this.keep },
@@ -207,22 +209,13 @@ export class ClaimBatcher<T> implements Settler {
   }
 
   #planClaims({ claims }: ClaimBatch, takers: readonly Taker<T>[]): PlannedClaim<T>[] {
-    const {
-      id: worker,
-      session: { client },
-      workerKey,
-    } = this.membership
-    const holder = { worker, sinceMs: client.clock.wall() }
+    const { id: worker, keys, session, workerKey } = this.membership
     const nonce = worker.slice(0, 8) + workerKey.revision.toString(36)
+    const claimant = { worker, nonce, sinceMs: session.client.clock.wall() }
     return claims.map(({ item }, i) => {
-      const { record } = item
-      const attempt = planAttempt(
-        record,
-        this.#host.rule.getAttemptsMax(record),
-        takers[i]?.mode,
-        nonce,
-      )
-      return Object.assign(createClaim(item, attempt, holder), takers[i])
+      const { consumer, mode } = takers[i] ?? {}
+      const attempt = planAttempt(item, this.#host.rule.getAttemptsMax(item.record), mode, claimant)
+      return { item, heldKey: keys.in('v2/held', item.id), attempt, consumer }
     })
   }
 
@@ -232,11 +225,8 @@ export class ClaimBatcher<T> implements Settler {
     report: WorkerReport,
   ): Promise<void> {
     const { membership } = this
-    const {
-      workerKey,
-      offers,
-      session: { client },
-    } = membership
+    const { workerKey, offers } = membership
+    const { client } = membership.session
     const offerConditions = batch.claims[0]?.conditions ?? []
     const txn = { acks: batch.acks, claims, offerConditions, report }
     const beganMs = client.clock.now()
@@ -312,8 +302,56 @@ export class ClaimBatcher<T> implements Settler {
   }
 
   #giveBack(offered: readonly OfferedItem[]): void {
-    this.membership.dispatcher?.giveBack(
-      offered.flatMap(({ item, mark, isOutdated }) => (mark || isOutdated ? [] : item)),
-    )
+    for (const { item, mark, isOutdated } of offered)
+      if (!mark && !isOutdated) this.membership.dispatcher?.giveBack(item)
   }
+}
+
+/** The acknowledgements and claims that fit into one transaction. */
+class ClaimBatch {
+  readonly acks: Ack[] = []
+  /** The first offered items, and those of them that are to be claimed. */
+  readonly used: OfferedItem[] = []
+  readonly claims: OfferedItem[] = []
+  #opsLeft: number
+  #bytesLeft = BYTES_MAX
+
+  /** Takes the first acknowledgements, and leaves room to claim their successors. */
+  constructor(opsMax: number, waiting: readonly Ack[]) {
+    this.#opsLeft = opsMax
+    let reserved = 0
+    for (const ack of waiting) {
+      const { record } = ack.item
+      const ops = ack.ops.length + (record.group === undefined ? 0 : 1)
+      if (ack.consumer) reserved += countClaimOps(record)
+      if (this.acks.length > 0 && (ops + reserved > this.#opsLeft || ack.bytes > this.#bytesLeft))
+        break
+      this.#opsLeft -= ops
+      this.#bytesLeft -= ack.bytes
+      this.acks.push(ack)
+    }
+  }
+
+  /** Takes up to `count` of the first offered items. */
+  addClaims(offered: readonly OfferedItem[], count: number): void {
+    // A transaction must not write a key twice.
+    const ids = new Set(this.acks.map(({ item }) => item.id))
+    for (const one of offered) {
+      if (!one.isOutdated) {
+        const { id, record } = one.item
+        this.#opsLeft -= countClaimOps(record)
+        this.#bytesLeft -= record.bytes
+        if (this.claims.length >= count || ids.has(id) || one.conditions !== offered[0]!.conditions)
+          break
+        if (ids.size > 0 && (this.#opsLeft < 0 || this.#bytesLeft < 0)) break
+        ids.add(id)
+        this.claims.push(one)
+      }
+      this.used.push(one)
+    }
+  }
+}
+
+function countClaimOps(record: ItemRecord): number {
+  return hasInlineValue(record) ? 2 : 3
 }

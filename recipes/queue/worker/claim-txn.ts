@@ -23,6 +23,7 @@
 
 import { type Compare, compare, type Op, op } from '../../../client/index.js'
 import type { PlannedAttempt } from '../store/attempts.js'
+import type { GuardedOutcome } from '../store/guarded.js'
 import { hasInlineValue } from '../store/item-value.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { WorkerReport } from '../store/messages.js'
@@ -31,32 +32,36 @@ import { encodeRecord } from '../store/records.js'
 import { isUnchanged, type StoredItem } from '../store/stored-item.js'
 import type { Membership } from './membership.js'
 
+/** A held item to acknowledge. */
+export interface Ack {
+  readonly item: StoredItem
+  /** The operations that remove it. */
+  readonly ops: readonly Op[]
+  /** Size of what the operations store. */
+  readonly bytes: number
+  /** The consumer whose slot it frees, and how long that had the item. */
+  readonly consumer: object | undefined
+  readonly heldMs: number
+  /** `rejected` may be due to another item. */
+  resolve(outcome: GuardedOutcome): void
+}
+
 /** An item to claim. */
 export interface Claim {
   /** The item as it was offered. */
   readonly item: StoredItem
-  /** Has the record for `held/`. */
+  readonly heldKey: string
+  /** Has the record for that key. */
   readonly attempt: PlannedAttempt
 }
 
 /** The contents of one transaction, which is applied whole or not at all. */
 export interface ClaimTxn {
-  /** Held items, and the operations that remove them. */
-  readonly acks: readonly { readonly item: StoredItem; readonly ops: readonly Op[] }[]
+  readonly acks: readonly Ack[]
   readonly claims: readonly Claim[]
   /** Hold while the offer of these items stands, and the limits are unchanged. */
   readonly offerConditions: readonly Compare[]
   readonly report: WorkerReport
-}
-
-/** Notes the holder in the record of an attempt, and the item's age, which its new key would lose. */
-export function createClaim(
-  item: StoredItem,
-  attempt: PlannedAttempt,
-  holder: { readonly worker: string; readonly sinceMs: number },
-): Claim {
-  Object.assign(attempt.record, holder, { revision: item.revision })
-  return { item, attempt }
 }
 
 /** Returns the conditions for the offer, and one for each acknowledgement and then each claim. */
@@ -79,22 +84,19 @@ export async function commitClaimTxn(membership: Membership, txn: ClaimTxn) {
   const { keys, workerKey } = membership
   const { acks, claims, report } = txn
   const { offer, items } = listConditions(keys, txn)
+  const writes: Op[] = []
+  const reads: string[] = []
+  for (const { ops } of acks) writes.push(...ops)
+  for (const { heldKey, attempt } of claims)
+    writes.push(op.put(heldKey, encodeRecord(attempt.record)))
+  for (const { item } of claims) {
+    writes.push(op.delete(item.key))
+    if (!hasInlineValue(item.record)) reads.push(keys.in('value', item.id))
+  }
   const groups = acks.map(({ item }) => item.record.group)
-  const values = await workerKey.commit({
-    value: report,
-    conditions: [...offer, ...items],
-    writes: [
-      ...acks.flatMap(({ ops }) => ops),
-      ...claims.map(({ item, attempt }) =>
-        op.put(keys.in('v2/held', item.id), encodeRecord(attempt.record)),
-      ),
-      ...claims.map(({ item }) => op.delete(item.key)),
-      ...createGroupDepartures(keys, groups),
-    ],
-    reads: claims.flatMap(({ item }) =>
-      hasInlineValue(item.record) ? [] : keys.in('value', item.id),
-    ),
-  })
+  writes.push(...createGroupDepartures(keys, groups))
+  const conditions = offer.concat(items)
+  const values = await workerKey.commit({ value: report, conditions, writes, reads })
   if (workerKey.revision === 0) {
     // Another commit would create the key again, although its items may have new holders.
     membership.lose('deleted')

@@ -5,8 +5,10 @@
  */
 
 import { types } from 'node:util'
-import { Callback, type CallbackTerms, type Outcome } from '../../core/callbacks/callback.js'
+import { type Activity, recipeTelemetry } from '../../../client/internal.js'
+import { Callback, type CallbackOwner, type Outcome } from '../../core/callbacks/callback.js'
 import { createStopError } from '../errors.js'
+import { measureWaitMs } from '../manage/queue-telemetry.js'
 import type { Delivery } from './demand.js'
 import type { ItemHandler, QueueItem } from './item.js'
 
@@ -21,19 +23,30 @@ export class HandlerAttempt<T> {
   isValueRejected = false
   /** Set once the attempt has ended early. Resolves when the handler has returned or is abandoned. */
   stopped: Promise<void> | undefined
+  readonly #activity: Activity | undefined
   #onStopped: (() => void) | undefined
   #isDecoding = false
   #end: ((outcome: Outcome) => void) | undefined
 
-  constructor(delivery: Delivery<T>, terms: CallbackTerms) {
-    const { claim } = delivery
-    const { session, key } = claim.membership
+  constructor(delivery: Delivery<T>, owner: CallbackOwner | undefined, timeoutMs: number) {
+    const { item, claim } = delivery
+    const { session, key, keys } = claim.membership
+    this.#activity = recipeTelemetry.observer?.start(session.client.clock, {
+      type: 'queue.handler',
+      name: keys.name,
+      id: item.id,
+      attempt: item.attempt,
+      waitedMs: measureWaitMs(session.client, delivery.readyMs),
+      trace: claim.record.terms?.trace,
+    })
     this.delivery = delivery
     this.outcome = new Promise((resolve) => {
       this.#end = resolve
     })
     this.callback = new Callback(session, key, claim.work, {
-      ...terms,
+      owner,
+      timeoutMs,
+      activity: this.#activity,
       onStop: (cause, error) => {
         if (this.#isDecoding) this.callback.forfeit()
         if (cause === 'timeout' || cause === 'closing')
@@ -45,7 +58,8 @@ export class HandlerAttempt<T> {
 
   /** Calls the handler, after an async codec has decoded the value. */
   start(handler: ItemHandler<T>): void {
-    const [{ item }, { callback }] = [this.delivery, this]
+    const { item } = this.delivery
+    const { callback } = this
     const call = () =>
       handler.length === 1
         ? (handler as (item: QueueItem<T>) => unknown)(item)
@@ -57,6 +71,14 @@ export class HandlerAttempt<T> {
         this.#onStopped?.()
       },
     )
+  }
+
+  /** Ends the span, as failed if the handler has thrown or called `nack`. */
+  endSpan(thrown: Outcome['thrown']): void {
+    const { nacked, isInterrupted } = this.delivery.claim
+    const failure = thrown ?? nacked
+    if (failure !== undefined) this.callback.failSpan(failure.error)
+    this.#activity?.end(failure === undefined ? 'success' : isInterrupted ? 'aborted' : 'failure')
   }
 
   /**

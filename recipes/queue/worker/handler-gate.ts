@@ -39,8 +39,7 @@ export class HandlerGate {
   }
 
   static forClient({ clock }: Keyspace): HandlerGate {
-    if (!gates.has(clock)) gates.set(clock, new HandlerGate(clock))
-    return gates.get(clock)!
+    return gates.getOrInsertComputed(clock, () => new HandlerGate(clock))
   }
 
   /** Whether a handler can start at once. */

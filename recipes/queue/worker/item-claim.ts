@@ -34,7 +34,6 @@ import { FailureReporter } from '../../core/failure-reporter.js'
 import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Work } from '../../core/session/retained-keys.js'
 import { createCancelledError, createStopError } from '../errors.js'
-import { createDeleteOps } from '../lookup/changes.js'
 import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../store/attempts.js'
 import { createDelay, withRemainingDelay } from '../store/delays.js'
 import { writeFailure } from '../store/failure-write.js'
@@ -42,7 +41,12 @@ import { commitGuarded, type GuardedOutcome, limitToSession } from '../store/gua
 import { readInlineValue, toInlineValue } from '../store/item-value.js'
 import type { KeepOptions } from '../store/keep.js'
 import type { QueueKeys } from '../store/keys.js'
-import { createDeadOps, createGroupDepartures, createReturnOps } from '../store/moves.js'
+import {
+  createDeadOps,
+  createDeleteOps,
+  createGroupDepartures,
+  createReturnOps,
+} from '../store/moves.js'
 import {
   createOutcomeOps,
   getResultLeases,
@@ -63,7 +67,7 @@ import {
 } from '../store/records.js'
 import { getFirstKeyValue, hasSucceeded } from '../store/responses.js'
 import { isUnchanged, parseItem, type StoredItem } from '../store/stored-item.js'
-import type { Ack } from './claim-batch.js'
+import type { Ack } from './claim-txn.js'
 import type { Membership } from './membership.js'
 import { ProgressWriter } from './progress-writer.js'
 
@@ -80,7 +84,7 @@ export interface Settler {
   readonly keep: KeepOptions | undefined
   readonly counts: { acked: number; failed: number }
   /** Acknowledges an item with the next batch. */
-  ack(ack: Omit<Ack, 'resolve'>): Promise<GuardedOutcome>
+  ack(ack: Ack): void
 }
 
 /** Returns the operations for the item as it is stored now. @param lease for its result. */
@@ -103,7 +107,7 @@ export class ItemClaim implements Hold {
   callback: Callback | undefined
   /** Delays the write that settles the item, until an aborted handler has stopped. */
   settlesAfter: Promise<void> | undefined
-  /** Resolves when the consumer is done with the item. Undefined if no handler has started. */
+  /** Resolves when the consumer is done with the item. Undefined until it has a slot for it. */
   attemptEnded: Promise<void> | undefined
   readonly #settler: Settler
   readonly #client: Keyspace
@@ -191,6 +195,11 @@ export class ItemClaim implements Hold {
   get state(): 'held' | 'settled' | 'lost' {
     if (this.#state === 'held' && !this.membership.alive) this.lose('expired')
     return this.#state
+  }
+
+  /** Whether the item is settled, or a request to settle it is in flight. */
+  get isSettled(): boolean {
+    return this.#state === 'settled'
   }
 
   /** Answers the program. A handler that gets false may stop for that reason, as for its signal. */
@@ -285,13 +294,9 @@ export class ItemClaim implements Hold {
         const ops = this.#withProgressDeletion(write(lease))
         const bytes = encoded ? 6 * (record.bytes + Buffer.byteLength(encoded.json ?? '')) : 0
         const heldMs = this.#client.clock.now() - this.#claimedAtMs
-        const outcome = await this.#settler.ack({
-          item: this.#stored,
-          ops,
-          bytes,
-          consumer,
-          heldMs,
-        })
+        const outcome = await new Promise<GuardedOutcome>((resolve) =>
+          this.#settler.ack({ item: this.#stored, ops, bytes, consumer, heldMs, resolve }),
+        )
         isInDoubt = outcome === 'given-up' && this.#maySettle
         if (outcome !== 'rejected' && !isInDoubt) return outcome
       }
@@ -362,9 +367,10 @@ export class ItemClaim implements Hold {
     return alive || (!!this.callback?.keepsWork && !session.alive && !session.renewalEnded.aborted)
   }
 
-  #checkHeld(): void {
+  /** @param isAck a handler that keeps its work may acknowledge a lost item. */
+  #checkHeld(isAck = false): void {
     const { state } = this
-    if (state === 'lost') {
+    if (state === 'lost' && !(isAck && this.callback?.keepsWork)) {
       this.callback?.forfeit()
       throw this.#lostError
     }
@@ -404,10 +410,11 @@ export class ItemClaim implements Hold {
       `The ${kind} of the item ${this.id} in the queue '${keys.name}'`,
     )
     if (encoded.problem === undefined) return encoded
-    if (!valueReporters.has(keys))
-      valueReporters.set(keys, new FailureReporter(this.#client, "Storing a handler's value"))
     valueReporters
-      .get(keys)!
+      .getOrInsertComputed(
+        keys,
+        () => new FailureReporter(this.#client, "Storing a handler's value"),
+      )
       .reportSingleFailure(new ConclaveError('invalid-value', encoded.problem))
     return encoded
   }
@@ -421,7 +428,8 @@ export class ItemClaim implements Hold {
     lease: Lease | undefined,
     getResult?: () => JsonValue,
   ): Op[] {
-    const [{ keys }, item] = [this.membership, this.#stored]
+    const { keys } = this.membership
+    const item = this.#stored
     const value = item.record.isReplaced ? readInlineValue(item.record) : this.#value
     const ops = createDeleteOps(keys, item)
     let kept: InlineValue | undefined
@@ -448,8 +456,7 @@ export class ItemClaim implements Hold {
     count: 'acked' | 'failed' | undefined,
     commit: () => Promise<GuardedOutcome>,
   ): Promise<void> {
-    const isLate = count === 'acked' && this.state === 'lost' && this.callback?.keepsWork
-    if (!isLate) this.#checkHeld()
+    this.#checkHeld(count === 'acked')
     this.#state = 'settled'
     const { membership } = this
     this.#settling = (this.settlesAfter?.then(commit) ?? commit()).then(
