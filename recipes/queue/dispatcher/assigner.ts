@@ -105,6 +105,7 @@ export class Assigner {
   }
 
   #countAllowed(): number {
+    if (!this.#isLimited) return Number.POSITIVE_INFINITY
     let { concurrency: free = Number.POSITIVE_INFINITY } = this.#context.limits
     for (const { report } of this.#offers.workers.values()) free -= report.held
     return Math.min(free, this.#rate.countFree()) - this.#offers.count

@@ -53,8 +53,8 @@ export class KeyWindow<Item extends StoredItem> {
 
   /** Returns the first item, or `unknown` until more keys have been read. */
   peek(): Item | 'unknown' | undefined {
-    if (this.#arrived === undefined && !this.#isCertain(this.#context.sizes.pageKeys / 2))
-      this.#task.request()
+    if (this.#isCertain(this.#context.sizes.pageKeys / 2)) return this.#items.sorted.first
+    if (this.#arrived === undefined) this.#task.request()
     return this.#isCertain(0) ? this.#items.sorted.first : 'unknown'
   }
 

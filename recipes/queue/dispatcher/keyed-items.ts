@@ -18,8 +18,9 @@ export class KeyedItems<Item extends StoredItem> {
   }
 
   add(item: Item): void {
-    this.delete(item.key, item.modRevision - 1)
-    if (this.#byKey.has(item.key)) return
+    const known = this.#byKey.get(item.key)
+    if (known && known.modRevision >= item.modRevision) return
+    if (known) this.sorted.delete(known)
     this.#byKey.set(item.key, item)
     this.sorted.add(item)
   }

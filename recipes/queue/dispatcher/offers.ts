@@ -82,8 +82,7 @@ export class Offers {
 
   /** Applies a worker's report, unless a later one is known. */
   onReport(id: string, report: WorkerReport, revision: number): void {
-    const worker = this.workers.get(id) ?? new KnownWorker(id)
-    this.workers.set(id, worker)
+    const worker = this.workers.getOrInsertComputed(id, () => new KnownWorker(id))
     if (revision <= worker.reportRevision || this.#context.signal.aborted) return
     const { claimed = 0 } = worker.report
     worker.report = report

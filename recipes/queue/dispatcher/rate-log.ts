@@ -5,8 +5,9 @@
  * no interval has more claims than the limit. Each offer also stores the log, for a successor.
  *
  * The successor must know how old that log is. For a long interval it compares wall clocks. Their
- * difference could exceed a short interval, so then it reads a timer (lease-timer.ts), or the
- * monotonic clock if it runs in the same process.
+ * difference could exceed a short interval, so then it reads a timer, or the monotonic clock if it
+ * runs in the same process. A timer is a lease that is never renewed, and so shows how many whole
+ * seconds have passed since its grant. A Raft election can only make that less.
  */
 
 import { type Clock, type Keyspace, type KeyValue, type Op, op } from '../../../client/index.js'
@@ -18,14 +19,18 @@ import {
   getDelayClock,
   type WindowLog,
 } from '../../../client/internal.js'
+import { hasCode } from '../../core/errors.js'
 import { getEnding } from '../store/keys.js'
 import { parseWorkerReport, type WorkerReport } from '../store/messages.js'
 import { createNonce, encodeRecord, parseRecord } from '../store/records.js'
 import type { DispatcherContext } from './context.js'
-import { readTimer, startTimer, TIMER_MS_MAX } from './lease-timer.js'
 
 /** The window's step, as a share of the interval. A claim counts up to that much too long. */
 const ENTRY_SHARE = 0.02
+/** The longest time that a timer is sure to show, in milliseconds. */
+const TIMER_MS_MAX = 2_000
+/** A timer only shortens a wait, so it is not worth a long one. */
+const TIMER_REQUEST = { timeoutMs: 1_000 } as const
 
 /** The number of items on offer to a worker, and `claimed` of its last known report. */
 export type OpenOffer = readonly [worker: string, count: number, claimed: number]
@@ -53,8 +58,21 @@ export function countClaims(
 const clockIds = new WeakMap<Clock, string>()
 
 function getClockId(client: Keyspace): string {
-  if (!clockIds.has(client.clock)) clockIds.set(client.clock, createNonce(client))
-  return clockIds.get(client.clock)!
+  return clockIds.getOrInsertComputed(client.clock, () => createNonce(client))
+}
+
+/** Returns a lower bound on the time since a timer was started, in milliseconds. Never rejects. */
+async function readTimer(client: Keyspace, id: string): Promise<number> {
+  try {
+    const { grantedTtlSeconds, ttlSeconds } = await client.lease.timeToLive(
+      BigInt(id),
+      TIMER_REQUEST,
+    )
+    // The time that is left is rounded down.
+    return Math.max(0, grantedTtlSeconds - ttlSeconds - 1) * 1_000
+  } catch (error) {
+    return hasCode(error, 'lease-not-found') ? TIMER_MS_MAX : 0
+  }
 }
 
 /** The log of one dispatcher. */
@@ -99,9 +117,9 @@ export class RateLog {
     const { client } = this.#context
     if (this.#timer || this.#intervalMs > TIMER_MS_MAX || this.#entries.length === 0) return false
     const startMs = this.#nowMs
-    const id = await startTimer(client)
-    if (id !== undefined) this.#timer = { id, startMs }
-    return id !== undefined
+    const lease = await client.lease.grant(TIMER_MS_MAX / 1_000 + 1, TIMER_REQUEST).catch(() => {})
+    if (lease) this.#timer = { id: `${lease.id}`, startMs }
+    return lease !== undefined
   }
 
   /**

@@ -48,17 +48,18 @@ export class ReadyItems {
   /** Returns the next item that any worker may get, or `unknown` if that will be known soon. */
   peek(): StoredItem | 'unknown' | undefined {
     while (this.#rejectedCount < REJECTED_MAX) {
-      const [plain, grouped] = [this.#plain.peek(), this.#grouped.peek()]
+      const plain = this.#plain.peek()
+      const grouped = this.#grouped.peek()
       if (plain === 'unknown' || grouped === 'unknown') return 'unknown'
-      const [due, other] = this.#wasGrouped ? [plain, grouped] : [grouped, plain]
+      const due = this.#wasGrouped ? plain : grouped
+      const other = this.#wasGrouped ? grouped : plain
       const item =
         due && other && other.record.priority > due.record.priority ? other : (due ?? other)
       if (item === undefined) break
       if (!Array.isArray(item.record.rejectedBy)) return this.#mustWait(item) ? 'unknown' : item
       this.delete(item.key, item.modRevision)
       const name = item.record.rejectedBy.toSorted().join()
-      if (!this.#rejected.has(name)) this.#rejected.set(name, [])
-      this.#rejected.get(name)!.push(item)
+      this.#rejected.getOrInsert(name, []).push(item)
       this.#rejectedCount++
     }
     return undefined
