@@ -52,8 +52,7 @@ export class FailOpen {
   }
 
   static of(client: Keyspace): FailOpen {
-    if (!byClient.has(client)) byClient.set(client, new FailOpen(client))
-    return byClient.get(client)!
+    return byClient.getOrInsertComputed(client, () => new FailOpen(client))
   }
 
   /** Returns undefined if the client has used no limit with `failOpen`. */

@@ -111,8 +111,8 @@ export class Line {
   async #read(request: TurnRequest, place: number | undefined) {
     const { holdMs = 0, keepMsMax = Number.POSITIVE_INFINITY, reads = [], isRelative } = request
     const [client, range] = [this.#client, { prefix: this.prefix }]
-    if (!ids.has(client)) ids.set(client, randomId(client.random).toString(36))
-    const key = `${this.prefix}${isRelative ? 'relative-' : EXACT}${ids.get(client)}`
+    const id = ids.getOrInsertComputed(client, () => randomId(client.random).toString(36))
+    const key = `${this.prefix}${isRelative ? 'relative-' : EXACT}${id}`
     const keepMs = Math.min(keepMsMax, getKeepMs(holdMs))
     const leases = LeasePool.keeping(client, this.#leaseGroup, keepMs)
     const txn = client.txn()

@@ -60,9 +60,8 @@ export class OutageBuffer {
 
   #getLine<Data>({ line: name, countRound }: BufferedWrite<Data>): WriteLine<Data> {
     const lines = this.#lines
-    if (!lines.has(name))
-      lines.set(name, new WriteLine(this.#client.clock, countRound, () => lines.delete(name)))
-    return lines.get(name) as WriteLine<Data>
+    const create = () => new WriteLine(this.#client.clock, countRound, () => lines.delete(name))
+    return lines.getOrInsertComputed(name, create) as WriteLine<Data>
   }
 }
 
@@ -70,6 +69,5 @@ const clientBuffers = new WeakMap<Keyspace, OutageBuffer>()
 
 /** Returns the buffer that the topics of a client share unless their coordinator has one. */
 export function getClientBuffer(client: Keyspace): OutageBuffer {
-  if (!clientBuffers.has(client)) clientBuffers.set(client, new OutageBuffer(client))
-  return clientBuffers.get(client)!
+  return clientBuffers.getOrInsertComputed(client, () => new OutageBuffer(client))
 }

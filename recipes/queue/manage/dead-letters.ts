@@ -1,6 +1,6 @@
 /** Dead letters: items whose last attempt failed, kept with their value and error. */
 
-import { type Keyspace, op, type RequestOptions } from '../../../client/index.js'
+import { type Keyspace, type KeyValue, op, type RequestOptions } from '../../../client/index.js'
 import {
   checkInteger,
   checkObject,
@@ -82,6 +82,8 @@ const LIMIT_MAX = 1_000
 /** Values per request; each may be up to 1 MiB. */
 const VALUES_AT_ONCE = 16
 
+const getId = (kv: KeyValue) => getEnding(kv.keyString)
+
 const requeue: Change = (found, context) =>
   findAction('dead.requeue', found) && createRequeue(found, context)
 
@@ -153,9 +155,8 @@ export class DeadLetters<T = unknown> {
     const range = toRangeAfter(keys.all('dead'), after && keys.in('dead', after))
     const { kvs } = await this.#client.kv.getAll(range, { ...request, limit })
     const deadLetters: DeadLetter<T>[] = []
-    for (let i = 0; i < kvs.length; i += VALUES_AT_ONCE) {
-      const batch = kvs.slice(i, i + VALUES_AT_ONCE)
-      const ids = batch.map((kv) => getEnding(kv.keyString))
+    for (const batch of toBatches(kvs, VALUES_AT_ONCE)) {
+      const ids = batch.map(getId)
       const values = await this.#readValues(ids, request)
       deadLetters.push(
         ...batch.map((kv, k) => toDeadLetter(ids[k]!, parseDeadRecord(kv), values[k])),
@@ -198,20 +199,11 @@ export class DeadLetters<T = unknown> {
 
   /** Deletes all current dead letters and their values, 100 at a time. Returns their number. */
   purgeAll(options: WaitOptions = {}): Promise<number> {
-    return this.#removeAll(options, (waiting) =>
-      changeAll(
-        this.#client,
-        this.#keys.all('dead'),
-        waiting,
-        (kvs) =>
-          this.#changeLetters(
-            kvs.map((kv) => getEnding(kv.keyString)),
-            waiting,
-            purge,
-          ),
-        { keysOnly: true },
-      ),
-    )
+    return this.#removeAll(options, (waiting) => {
+      const purgeKeys = (kvs: readonly KeyValue[]) =>
+        this.#changeLetters(kvs.map(getId), waiting, purge)
+      return changeAll(this.#client, this.#keys.all('dead'), waiting, purgeKeys, { keysOnly: true })
+    })
   }
 
   #changeLetters(ids: readonly string[], waiting: WaitContext, change: Change): Promise<number> {
@@ -240,8 +232,7 @@ export class DeadLetters<T = unknown> {
     await changeAll(this.#client, this.#keys.all('dead'), waiting, async (kvs) => {
       for (const kv of kvs) {
         const letter = parseDeadRecord(kv)
-        if (isWanted?.(letter) ?? true)
-          letters.add([...getLetterOrder(kv, letter), getEnding(kv.keyString)])
+        if (isWanted?.(letter) ?? true) letters.add([...getLetterOrder(kv, letter), getId(kv)])
       }
       return 0
     })

@@ -7,8 +7,7 @@
  */
 
 import { type Keyspace, op } from '../../../client/index.js'
-import type { LeasePool } from '../../../client/internal.js'
-import { withKeyedLock } from '../../../client/internal.js'
+import { type LeasePool, withKeyedLock } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { type FairnessParts, NO_PARTS } from '../../core/fairness/fair-access.js'
 import { isNoRoom, markBacklog } from '../../core/no-room.js'
@@ -72,17 +71,11 @@ export class ItemChanger {
   }
 
   /** Changes one item. Returns whether there was anything to change. */
-  async changeOne(
-    id: string,
-    options: WaitOptions,
-    change: Change,
-    valueBytes = 0,
-  ): Promise<boolean> {
-    const count = await this.runInOrder(id, options, (waiting) => {
-      const turn = new ItemTurn(waiting, this.keys, id)
-      return this.change([id], waiting, change, { valueBytes, turn }).finally(() => turn.end())
+  changeOne(id: string, options: WaitOptions, change: Change, valueBytes = 0): Promise<boolean> {
+    return this.runInOrder(id, options, async (waiting) => {
+      using turn = new ItemTurn(waiting, this.keys, id)
+      return (await this.change([id], waiting, change, { valueBytes, turn })) > 0
     })
-    return count > 0
   }
 
   /** Changes up to 100 items, each on its own. Returns how many it has changed. */
@@ -183,12 +176,7 @@ export class ItemChanger {
         outdated[one.item.key.slice(keys.name.length)] = one.item.modRevision
     }
     txn.then(...createGroupArrivals(keys, [...arrivals]))
-    txn.then(
-      ...createGroupDepartures(
-        keys,
-        [...departures].filter((group) => !arrivals.has(group)),
-      ),
-    )
+    txn.then(...createGroupDepartures(keys, [...departures.difference(arrivals)]))
     if (lease && sent.some(({ item, holder }) => item && !holder))
       txn.then(op.put(keys.one('status/removed'), encodeRecord(outdated), { lease }))
     return { txn, sent, unsent }

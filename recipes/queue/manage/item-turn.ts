@@ -17,8 +17,8 @@ const KEEP_MS = 60_000
 
 const toSegment = (id: string) => `${hashName(id)}/`
 
-/** The turn of one call that changes an item. Call {@link end} when the call ends. */
-export class ItemTurn {
+/** The turn of one call that changes an item. */
+export class ItemTurn implements Disposable {
   readonly #waiting: WaitContext
   readonly #access: FairAccess
   readonly #pointerKey: string
@@ -53,7 +53,7 @@ export class ItemTurn {
   }
 
   /** Leaves the line. */
-  end(): void {
+  [Symbol.dispose](): void {
     this.#access.end(this.#waiting)
   }
 

@@ -90,12 +90,10 @@ class InsertTxn {
 
   /** Settles all calls. Never rejects. */
   async run(): Promise<void> {
-    const slot = new SendSlot(
-      this.#target,
-      this.#calls.reduce((sum, { items }) => sum + items.length, 0),
-    )
+    const count = this.#calls.reduce((sum, { items }) => sum + items.length, 0)
     try {
-      await this.#retry(slot).finally(() => slot.end())
+      using slot = new SendSlot(this.#target, count)
+      await this.#retry(slot)
     } catch (error) {
       await this.#fail(error)
     }
@@ -138,7 +136,7 @@ class InsertTxn {
     if (!this.#batch?.isInDoubt) {
       const items = this.#calls.flatMap((call) => call.items)
       const prepare = async () => {
-        await slot.waiting
+        await slot.admitted
         return getRevisionFloor(this.#target, countMarkers(items))
       }
       const floor = await Promise.race([prepare(), waitForAbort(signal)])

@@ -112,19 +112,17 @@ export function createNewItem<In>(
   value: In,
   options: ItemOptions,
 ): NewItem {
-  const { id, group, priority = 0, delayMs = 0 } = options
+  const { id, group, priority = 0, delayMs } = options
   if (id !== undefined) {
     checkSegment(id, 'id')
     checkText(id, 'id', ID_BYTES_MAX)
   }
   if (group !== undefined) checkText(group, 'group', GROUP_BYTES_MAX)
   checkPriority(priority)
-  checkDelay(delayMs)
+  if (delayMs !== undefined) checkDelay(delayMs)
   const terms = readTerms(options, defaults.terms)
-  const {
-    fields: { bytes, text, base64 },
-    large,
-  } = encodeItemValue(defaults.codec, value)
+  const { fields, large } = encodeItemValue(defaults.codec, value)
+  const { bytes, text, base64 } = fields
   const record = {
     priority,
     place: 0,
@@ -136,7 +134,7 @@ export function createNewItem<In>(
     text,
     base64,
   }
-  if (delayMs > 0) Object.assign(record, createDelay(client, delayMs))
+  if (delayMs !== undefined && delayMs > 0) Object.assign(record, createDelay(client, delayMs))
   return { id, isRemembered: defaults.isRemembered, large, record }
 }
 

@@ -8,49 +8,36 @@ import type { InsertTarget } from '../store/marker-lease.js'
 
 const ITEMS_MAX = 512
 
-const busyQueues = new ClientMap<{ count: number; readonly waiting: Set<SendSlot> }>()
+const busyQueues = new ClientMap<{ count: number; readonly waiting: Map<SendSlot, () => void> }>()
 
-/** The right of one transaction to be sent. Transactions get it in order. */
-export class SendSlot {
-  /** Undefined once the transaction may be sent. */
-  waiting: Promise<void> | undefined
+/** The right of one transaction to be sent, until it is disposed of. Transactions get it in order. */
+export class SendSlot implements Disposable {
+  /** Resolves when the transaction may be sent. Undefined if it need not wait. */
+  readonly admitted: Promise<void> | undefined
   readonly #target: InsertTarget
   readonly #count: number
-  #admit = () => {}
 
   constructor(target: InsertTarget, count: number) {
-    const {
-      client,
-      keys: { name },
-    } = target
+    const { client, keys } = target
     this.#target = target
     this.#count = count
     const busy =
-      busyQueues.get(client, name) ?? busyQueues.set(client, name, { count: 0, waiting: new Set() })
+      busyQueues.get(client, keys.name) ??
+      busyQueues.set(client, keys.name, { count: 0, waiting: new Map() })
     if (busy.count < ITEMS_MAX) busy.count += count
-    else {
-      busy.waiting.add(this)
-      this.waiting = new Promise((resolve) => {
-        this.#admit = resolve
-      })
-    }
+    else this.admitted = new Promise((admit) => busy.waiting.set(this, admit))
   }
 
-  /** Call it once, when the transaction has ended. */
-  end(): void {
-    const {
-      client,
-      keys: { name },
-    } = this.#target
-    const busy = busyQueues.get(client, name)!
+  [Symbol.dispose](): void {
+    const { client, keys } = this.#target
+    const busy = busyQueues.get(client, keys.name)!
     if (!busy.waiting.delete(this)) busy.count -= this.#count
-    for (const next of busy.waiting) {
+    for (const [next, admit] of busy.waiting) {
       if (busy.count >= ITEMS_MAX) break
       busy.waiting.delete(next)
       busy.count += next.#count
-      next.waiting = undefined
-      next.#admit()
+      admit()
     }
-    if (busy.count === 0) busyQueues.delete(client, name)
+    if (busy.count === 0) busyQueues.delete(client, keys.name)
   }
 }
