@@ -27,7 +27,9 @@ export function readArguments(
   needsRequest: boolean,
 ): FetchArguments {
   const isPlain = typeof input === 'string' && Object.getPrototypeOf(options) === Object.prototype
-  const request = isPlain && !needsRequest ? undefined : new Request(input, options)
+  const isStream = Symbol.asyncIterator in Object(options.body)
+  // Piping starts at once, so a Node stream that fails during a wait does not end the process.
+  const request = isPlain && !isStream && !needsRequest ? undefined : new Request(input, options)
   const { method: givenMethod = 'GET', signal, redirect = 'follow' } = request ?? options
   const method = String(givenMethod).toUpperCase()
   const mayFollow =
@@ -38,7 +40,7 @@ export function readArguments(
     init: { ...init, redirect: mayFollow ? redirect : 'manual' },
     method,
     signal: signal ?? undefined,
-    isStream: Symbol.asyncIterator in Object(options.body),
+    isStream,
   }
 }
 
