@@ -3,8 +3,7 @@
 import { isSameRecord } from './codecs.js'
 import type { CronJob, EarlierSchedule, JobRecord } from './job.js'
 import { computeRunAtMs, computeSinceMs, hasSameDueTicks } from './job-times.js'
-import type { LaneState } from './records.js'
-import type { StoredRecord } from './stored-record.js'
+import type { LaneState, StoredRecord } from './records.js'
 import { createTicks } from './ticks.js'
 
 /** A job keeps this many earlier schedules for repairs, and more while their ticks are unhandled. */

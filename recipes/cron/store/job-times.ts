@@ -8,8 +8,7 @@
  */
 
 import type { CronJob, EarlierSchedule, JobRecord } from './job.js'
-import type { LaneState } from './records.js'
-import type { StoredRecord } from './stored-record.js'
+import type { LaneState, StoredRecord } from './records.js'
 import { createTicks, hasTick } from './ticks.js'
 
 /**
@@ -92,7 +91,7 @@ export function computeCountedUpToMs({
 }
 
 /** Whether a record was written before the job got its current schedule. */
-export function isOlderThanSchedule(
+function isOlderThanSchedule(
   { modRevision }: StoredRecord<unknown>,
   job: StoredRecord<JobRecord>,
 ): boolean {

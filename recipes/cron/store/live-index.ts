@@ -5,11 +5,10 @@
  * reported and ignored, because a later version of this package may have written it.
  */
 
-import type { KeyValue } from '../../../client/index.js'
+import type { KeyValue, ValueCodec } from '../../../client/index.js'
 import { jobCodec, openRunCodec } from './codecs.js'
 import type { JobRecord } from './job.js'
-import type { CronKeys, KeyParts, LaneId } from './keys.js'
-import { parseLaneName, WHOLE_GROUP } from './keys.js'
+import { type CronKeys, type KeyParts, type LaneId, parseLaneName, WHOLE_GROUP } from './keys.js'
 import { listPeriods } from './pause-record.js'
 import { Placement } from './placement.js'
 import {
@@ -22,9 +21,9 @@ import {
   pauseCodec,
   type StoredLaneState,
   type StoredPause,
+  type StoredRecord,
   stateCodec,
 } from './records.js'
-import { type StoredRecord, toStoredRecord } from './stored-record.js'
 import { SharedTicks, type Ticks } from './ticks.js'
 
 /** A job with its ticks. */
@@ -217,8 +216,7 @@ export class LiveIndex {
     this.jobs.set(name, { value, key, createRevision, modRevision, lease, ticks })
     this.#countHandler(value, 1)
     const followed = value.after?.job
-    if (followed !== undefined)
-      this.#followers.set(followed, (this.#followers.get(followed) ?? new Set<string>()).add(name))
+    if (followed !== undefined) this.#followers.getOrInsert(followed, new Set()).add(name)
   }
 
   /** Undoes what {@link #putJob} has added for the current record of a job. */
@@ -294,4 +292,10 @@ function deleteRun<T>(runs: ReadonlyMap<string, T>, name: string): ReadonlyMap<s
 /** Returns a node's tags, handlers, declarations and start time as text, for comparison. */
 function serializeCapabilities({ value }: StoredRecord<MemberRecord>): string {
   return JSON.stringify([value.tags, value.handlers, value.declared, value.sinceMs])
+}
+
+/** Parses a record. @throws {ConclaveError} `invalid-value`. */
+function toStoredRecord<T>(kv: KeyValue, codec: ValueCodec<T>): StoredRecord<T> {
+  const { createRevision, modRevision, lease, keyString: key } = kv
+  return { value: kv.decode(codec), key, createRevision, modRevision, lease }
 }

@@ -11,8 +11,8 @@ import {
   type OpenRunRecord,
   type RunOutcome,
   type RunRecord,
+  type StoredRecord,
 } from './records.js'
-import type { StoredRecord } from './stored-record.js'
 
 /** How often a run may lose its node before the run is recorded as lost. */
 const LOSSES_MAX = 10

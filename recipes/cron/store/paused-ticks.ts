@@ -9,8 +9,7 @@ import { isSingle, type JobRecord } from './job.js'
 import { listUnhandledSchedules } from './job-times.js'
 import { type CronKeys, runName } from './keys.js'
 import { listDroppingPeriods, PERIODS_MAX } from './pause-record.js'
-import type { LaneState, StoredPause } from './records.js'
-import type { StoredRecord } from './stored-record.js'
+import type { LaneState, StoredPause, StoredRecord } from './records.js'
 import { createTicks } from './ticks.js'
 
 interface Records {

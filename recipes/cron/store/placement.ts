@@ -20,8 +20,7 @@
 
 import { RendezvousOrder } from '../../membership/rendezvous-order.js'
 import { DEFAULTS, type JobRecord, type NodeTags } from './job.js'
-import type { OpenRunRecord } from './records.js'
-import type { StoredRecord } from './stored-record.js'
+import type { OpenRunRecord, StoredRecord } from './records.js'
 
 /** Nodes of a lane, the responsible one first. May be empty. */
 export type Workers = readonly string[]

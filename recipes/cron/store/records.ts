@@ -7,6 +7,15 @@ import type { DroppedSeries } from './dropped-ticks.js'
 import type { NodeTags, OverlapOption } from './job.js'
 import type { LaneId } from './keys.js'
 
+/** A record with the revisions that transactions compare. */
+export interface StoredRecord<T> {
+  readonly value: T
+  readonly key: string
+  readonly createRevision: number
+  readonly modRevision: number
+  readonly lease: bigint
+}
+
 /** A reading of a node's wall clock, stored in the node's record. */
 export interface ClockReading {
   /** In milliseconds since 1970. */

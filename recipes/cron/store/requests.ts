@@ -1,4 +1,4 @@
-/** Keeps the requests of a call within the time limit of the call and the limits of etcd. */
+/** Repeats a write whose outcome is unknown, within the time limit of its call. */
 
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import {
@@ -11,14 +11,6 @@ import { isOutcomeUnknown } from '../../core/errors.js'
 
 const ATTEMPTS_MAX = 10
 const RETRY_MS = 100
-
-/**
- * Returns the upper bound on a node's requests of one kind in flight. Their responses may all
- * arrive in one turn of the event loop, and each costs several times more without the pipeline.
- */
-export function getPendingMax({ guarantees }: Keyspace): number {
-  return guarantees.transport === 'pipeline' ? 48 : 16
-}
 
 /**
  * Calls `write` again while its outcome is unknown, until the time limit of the call has passed.

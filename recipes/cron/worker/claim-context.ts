@@ -18,8 +18,10 @@ export interface ClaimContext {
   readonly reports: CronReporter
   /** The current index. */
   readonly index: LiveIndex
-  /** Has a job examined again, because something other than its records has changed. */
-  touch(job: string): void
+  /** Returns the time of the group, in milliseconds since 1970; see group-clock.ts. */
+  getWallMs(): number
+  /** Has a job examined again, at the latest after `ms`. Default: soon. */
+  touch(job: string, ms?: number): void
   /** Has the queued jobs examined soon. */
   scheduleCycle(): void
 }

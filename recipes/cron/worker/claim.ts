@@ -25,11 +25,15 @@ import { extendSeries, findOpenSeries } from '../store/dropped-ticks.js'
 import { type CronKeys, WHOLE_GROUP } from '../store/keys.js'
 import { createOrphanRunRecord } from '../store/lost-runs.js'
 import { createPausedOps, listBreaks } from '../store/paused-ticks.js'
-import type { MarkerRecord, OpenRunRecord, RunRecord } from '../store/records.js'
-import { isRequested } from '../store/records.js'
+import {
+  isRequested,
+  type MarkerRecord,
+  type OpenRunRecord,
+  type RunRecord,
+  type StoredRecord,
+} from '../store/records.js'
 import { createMarkOps } from '../store/repairs.js'
 import { createStandingOps, toMissed } from '../store/standing.js'
-import type { StoredRecord } from '../store/stored-record.js'
 import { createChainedRunOps } from './chain.js'
 import type { ClaimContext } from './claim-context.js'
 import type { EndedRun, LaneView, Step } from './step.js'

@@ -14,7 +14,7 @@
  * records that this transaction wrote.
  */
 
-import { startsWhilePaused, waitsWhileRunning } from '../store/call-table.js'
+import { compareStrings } from '../../core/sorted-list.js'
 import { type DroppedTicks, splitTicks } from '../store/dropped-ticks.js'
 import { DEFAULTS, isSingle } from '../store/job.js'
 import { computeCountedUpToMs } from '../store/job-times.js'
@@ -29,8 +29,8 @@ import {
   type PausePeriod,
   type RunOutcome,
   type StoredLaneState,
+  type StoredRecord,
 } from '../store/records.js'
-import type { StoredRecord } from '../store/stored-record.js'
 import { computeStartMs, excludePeriods, hasTick, type Ticks } from '../store/ticks.js'
 import {
   checkMissedTicks,
@@ -213,7 +213,9 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
     .filter((open) => mayStart(view, open))
     .sort(
       (a, b) =>
-        rank(a) - rank(b) || a.value.dueMs - b.value.dueMs || compareText(a.value.run, b.value.run),
+        rank(a) - rank(b) ||
+        a.value.dueMs - b.value.dueMs ||
+        compareStrings(a.value.run, b.value.run),
     )
   let chained = 0
   for (const open of waiting) {
@@ -234,7 +236,7 @@ function findWaitingStep(view: LaneView, wallMs: number): Decision {
       const ends = !isFree && overlap === 'terminate-other' ? toTerminatedRuns(view) : []
       return createStartStep(view, open.value, { replaces: open, ends })
     }
-    const isRequired = attempt > 1 || waitsWhileRunning(cause)
+    const isRequired = attempt > 1 || cause === 'backfill'
     const isLimited = cause === 'chain' && view.job.value.overlap === undefined
     const isSkipped = overlap === 'skip' || (isLimited && ++chained > WAITING_MAX)
     if (isSkipped && !isRequired) return createDropStep(view, open, 'overlap')
@@ -279,7 +281,11 @@ function findTickStep(view: LaneView, wallMs: number, isFull = false): Decision 
       const isWaiting = ({ value }: OpenRun) => value.phase === 'waiting'
       const ends = view.openRuns.filter((one) => isWaiting(one) && one.value.cause === 'tick')
       drops.push(...ends.map(({ value }) => toDrop(value.scheduledMs, 'replaced')))
-      return createStep(view, 'buffer', { open, ends: ends.map(toEndedRun), ...change })
+      return createStep(view, 'buffer', {
+        open,
+        ends: ends.map((one) => ({ open: one })),
+        ...change,
+      })
     }
     case 'skip': {
       const skipped = { ...state, skipped: state.skipped + 1 }
@@ -416,10 +422,6 @@ function toTerminatedRuns(view: LaneView): EndedRun[] {
     .map((open) => ({ open, outcome: 'terminated' }))
 }
 
-function toEndedRun(open: OpenRun): EndedRun {
-  return { open }
-}
-
 /** The spread comes last, because it is slow if other properties follow it. */
 function createStep(view: LaneView, kind: Step['kind'], change: Partial<Step> = {}): Step {
   return {
@@ -446,14 +448,10 @@ function isPaused({ pauses }: LaneView): boolean {
 
 /** A requested run starts in a pause, but a pause after the request holds its retries. */
 function isHeldByPause({ pauses }: LaneView, open: OpenRun): boolean {
-  const { cause, attempt } = open.value
+  const { attempt } = open.value
   return pauses.some(
     (pause) =>
       pause?.value.paused &&
-      (!startsWhilePaused(cause) || (attempt > 1 && pause.modRevision > open.createRevision)),
+      (!isRequested(open.value) || (attempt > 1 && pause.modRevision > open.createRevision)),
   )
-}
-
-function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }

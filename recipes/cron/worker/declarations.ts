@@ -60,9 +60,6 @@ interface Withdrawal {
   readonly reject: (error: unknown) => void
 }
 
-/** Has a job examined again after this many milliseconds. */
-type Touch = (name: string, ms: number) => void
-
 /** Upper bound on the digests of earlier declarations that a job remembers. */
 const REPLACED_MAX = 16
 const DIGEST_LENGTH = 12
@@ -173,9 +170,9 @@ export class Declarations {
   }
 
   /** Replaces or removes the stored job if necessary. Returns whether {@link digests} has changed. */
-  check(context: ClaimContext, name: string, wallMs: number, touch: Touch): boolean {
+  check(context: ClaimContext, name: string, wallMs: number): boolean {
     const withdrawal = this.#withdrawals.get(name)
-    if (withdrawal !== undefined) void this.#remove(context, withdrawal, touch)
+    if (withdrawal !== undefined) void this.#remove(context, withdrawal)
     const own = this.#declarations.get(name)
     if (own === undefined) return false
     const { index } = context
@@ -185,13 +182,13 @@ export class Declarations {
     if (!mayReplace(index, own, stored, wallMs)) return this.#accept(own, stored!)
     // Before it is registered, the others would take the job for one that no node declares.
     if (!own.isWriting && isDeclared(index, own.digest))
-      void this.#replace(context, own, stored, wallMs).then((ms) => touch(name, ms))
+      void this.#replace(context, own, stored, wallMs).then((ms) => context.touch(name, ms))
     return false
   }
 
   /** Of several nodes that withdraw a job together, the last to register sees no other handler. */
-  async #remove(context: ClaimContext, withdrawal: Withdrawal, touch: Touch): Promise<void> {
-    const { client, keys, index, node } = context
+  async #remove(context: ClaimContext, withdrawal: Withdrawal): Promise<void> {
+    const { client, keys, index, node, touch } = context
     const { declaration } = withdrawal
     const { name } = declaration.job
     if (declaration.isWriting || index.members.get(node)?.value.handlers.includes(name)) return

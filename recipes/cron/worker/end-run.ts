@@ -111,7 +111,7 @@ async function commitEnd(
 /** Applies `recover: 'rerun'` to an attempt that an outage has made fail. */
 function createRerun(job: JobRecord, run: Run, { endedMs }: RunRecord) {
   const { attempt, losses } = run.open
-  if (!isRepeatedAfterLoss(job, run.open) || !run.isOutageFailure) return undefined
+  if (!run.isOutageFailure || !isRepeatedAfterLoss(job, run.open)) return undefined
   return { ...toWaitingRun(run.open), attempt: attempt + 1, losses: losses + 1, dueMs: endedMs }
 }
 

@@ -17,8 +17,7 @@
 import type { Clock } from '../../../client/index.js'
 import { computeBackoffMs } from '../../../client/internal.js'
 import { RendezvousOrder } from '../../membership/rendezvous-order.js'
-import type { ClockReading, MemberRecord } from '../store/records.js'
-import type { StoredRecord } from '../store/stored-record.js'
+import type { ClockReading, MemberRecord, StoredRecord } from '../store/records.js'
 
 /** Bounds of the offset of another wall clock from the local monotonic clock, in milliseconds. */
 interface OffsetBounds {

@@ -43,20 +43,18 @@ interface Request extends PruneRequest {
 /** Prunes the histories for which one node is responsible. */
 export class HistoryPruner {
   readonly #context: ClaimContext
-  readonly #getWallMs: () => number
   readonly #requests = new Fifo<Request>()
   #isWorking = false
 
-  constructor(context: ClaimContext, getWallMs: () => number) {
+  constructor(context: ClaimContext) {
     this.#context = context
-    this.#getWallMs = getWallMs
   }
 
   /** Counts a run of the job that has ended, on any node. */
   countRun({ history }: LocalJob): void {
     if (history === undefined) return
     history.runs++
-    history.dueMs = Math.min(history.dueMs, this.#getWallMs() + history.historyAgeMs)
+    history.dueMs = Math.min(history.dueMs, this.#context.getWallMs() + history.historyAgeMs)
   }
 
   /**
@@ -107,24 +105,18 @@ export class HistoryPruner {
   }
 
   async #work(): Promise<void> {
-    const { client, keys, reports, touch } = this.#context
+    const { client, keys, reports, getWallMs, touch } = this.#context
     while (this.#requests.length > 0 && !client.closed) {
       const batch = this.#takeBatch()
       let results: PruneResult[] | undefined
       try {
         if (!(await this.#hasFurtherLanes(batch)))
-          results = await pruneHistories(
-            client,
-            keys,
-            this.#context.index,
-            batch,
-            this.#getWallMs(),
-          )
+          results = await pruneHistories(client, keys, this.#context.index, batch, getWallMs())
       } catch (error) {
         // The session reports an outage.
         if (!isTransient(error) && !isOutcomeUnknown(error)) reports.reportError(error)
       }
-      const wallMs = this.#getWallMs()
+      const wallMs = getWallMs()
       for (const [i, { job, history }] of batch.entries()) {
         const { runs, dueMs } = results?.[i] ?? { runs: 0, dueMs: wallMs + RETRY_MS }
         const earliestMs = wallMs + toExpiryDelayMs(history)

@@ -16,7 +16,6 @@ import { computeCountedUpToMs } from '../store/job-times.js'
 import { laneName } from '../store/keys.js'
 import type { IndexedJob } from '../store/live-index.js'
 import { type Assignment, canRun, isSharedLane } from '../store/placement.js'
-import { getPendingMax } from '../store/requests.js'
 import { commitStep } from './claim.js'
 import type { ClaimContext } from './claim-context.js'
 import { decide, decideWhileFull } from './decide.js'
@@ -29,6 +28,7 @@ import type { LocalJob, LocalLane } from './local-job.js'
 import type { NodeRole } from './node-role.js'
 import type { RunTracker } from './run-tracker.js'
 import type { LaneView, Step } from './step.js'
+import { getPendingMax } from './task-queue.js'
 
 /** The settings of a node that affect its decisions. */
 export interface ProcessorOptions {
@@ -69,24 +69,20 @@ export class JobProcessor {
   readonly #runs: RunTracker
   readonly #pruner: HistoryPruner
   readonly #role: NodeRole
-  readonly #onStepSettled: (job: string, retryMs: number) => void
   /** Names of the lanes in which a step is being written. No decision is made until it is. */
   readonly #writing = new Set<string>()
   #pendingStarts = 0
 
-  /** @param onStepSettled must have the job examined again after `retryMs`. */
   constructor(
     context: ClaimContext,
     options: ProcessorOptions,
     parts: { readonly runs: RunTracker; readonly pruner: HistoryPruner; readonly role: NodeRole },
-    onStepSettled: (job: string, retryMs: number) => void,
   ) {
     this.#context = context
     this.#options = options
     this.#runs = parts.runs
     this.#pruner = parts.pruner
     this.#role = parts.role
-    this.#onStepSettled = onStepSettled
   }
 
   /** Number of steps in flight. */
@@ -251,6 +247,6 @@ export class JobProcessor {
     }
     this.#writing.delete(laneName(view.id))
     this.#pendingStarts -= starts
-    this.#onStepSettled(view.id.job, retryMs)
+    this.#context.touch(view.id.job, retryMs)
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import { Fifo } from '../../../client/internal.js'
+import { compareStrings, SortedList } from '../../core/sorted-list.js'
 import { LocalJob } from './local-job.js'
 
 /**
@@ -27,8 +28,10 @@ export class JobQueue {
     write: new Fifo(),
     start: new Fifo(),
   }
-  /** Binary min-heap of the jobs that have a time to wake at. */
-  readonly #heap: LocalJob[] = []
+  /** The jobs that have a time to wake at, the earliest first. */
+  readonly #sleeping = new SortedList<LocalJob>(
+    (a, b) => a.wakeAtMs - b.wakeAtMs || compareStrings(a.name, b.name),
+  )
   readonly #listNames: () => Iterable<string>
   /** Names that the current pass over all jobs has not reached yet. */
   #sweep: Iterator<string> | undefined
@@ -42,17 +45,12 @@ export class JobQueue {
 
   /** The earliest time at which a job wakes, in milliseconds since 1970. */
   get nextWakeMs(): number {
-    return this.#heap[0]?.wakeAtMs ?? FOREVER
+    return this.#sleeping.first?.wakeAtMs ?? FOREVER
   }
 
   /** Returns the state of a job, and creates it if necessary. */
   get(name: string): LocalJob {
-    let job = this.#jobs.get(name)
-    if (job === undefined) {
-      job = new LocalJob(name)
-      this.#jobs.set(name, job)
-    }
-    return job
+    return this.#jobs.getOrInsertComputed(name, () => new LocalJob(name))
   }
 
   /** Discards the state of a removed job. */
@@ -76,15 +74,9 @@ export class JobQueue {
   /** Sets the time at which a job wakes, in milliseconds since 1970, or `Infinity`. */
   wakeAt(job: LocalJob, atMs: number): void {
     if (job.wakeAtMs === atMs) return
+    if (job.wakeAtMs < FOREVER) this.#sleeping.delete(job)
     job.wakeAtMs = atMs
-    if (job.heapIndex < 0) this.#place(job, this.#heap.length)
-    let moved = job
-    if (atMs === FOREVER) {
-      moved = this.#heap.pop()!
-      if (moved !== job) this.#place(moved, job.heapIndex)
-      job.heapIndex = -1
-    }
-    if (moved.heapIndex >= 0) this.#restoreOrder(moved)
+    if (atMs < FOREVER) this.#sleeping.add(job)
   }
 
   /** Returns the job to examine next; undefined if there is none for now. */
@@ -109,7 +101,7 @@ export class JobQueue {
 
   #takeDue(wallMs: number): LocalJob | undefined {
     if (this.nextWakeMs > wallMs) return undefined
-    const job = this.#heap[0]!
+    const job = this.#sleeping.first!
     this.wakeAt(job, FOREVER)
     return job
   }
@@ -131,26 +123,5 @@ export class JobQueue {
   *#listAllNames(): Generator<string> {
     yield* this.#jobs.keys()
     for (const name of this.#listNames()) if (!this.#jobs.has(name)) yield name
-  }
-
-  #restoreOrder(job: LocalJob): void {
-    const heap = this.#heap
-    let index = job.heapIndex
-    while (index > 0 && heap[(index - 1) >> 1]!.wakeAtMs > job.wakeAtMs) {
-      this.#place(heap[(index - 1) >> 1]!, index)
-      index = (index - 1) >> 1
-    }
-    for (let child = 2 * index + 1; child < heap.length; child = 2 * index + 1) {
-      if (child + 1 < heap.length && heap[child + 1]!.wakeAtMs < heap[child]!.wakeAtMs) child++
-      if (heap[child]!.wakeAtMs >= job.wakeAtMs) break
-      this.#place(heap[child]!, index)
-      index = child
-    }
-    this.#place(job, index)
-  }
-
-  #place(job: LocalJob, index: number): void {
-    this.#heap[index] = job
-    job.heapIndex = index
   }
 }

@@ -10,12 +10,12 @@ export interface LocalLane {
    * When the current step became possible, on the monotonic clock, and the revision of the record
    * on which it is based.
    */
-  openStep: { readonly modRevision: number; readonly sinceMs: number } | undefined
+  openStep?: { readonly modRevision: number; readonly sinceMs: number }
   /**
    * When the step began to wait for other writes of this node, on the wall clock. The decision is
    * repeated as of that time, so that the wait does not make a tick count as missed.
    */
-  delayed: { readonly session: Session; readonly wallMs: number } | undefined
+  delayed?: { readonly session: Session; readonly wallMs: number } | undefined
 }
 
 /** What the node that prunes a job's history knows about it. */
@@ -37,8 +37,6 @@ export class LocalJob {
   readonly name: string
   /** When to examine the job again if nothing changes, in milliseconds since 1970. */
   wakeAtMs = Number.POSITIVE_INFINITY
-  /** Position in the heap of the `JobQueue`; -1 if it is not in the heap. */
-  heapIndex = -1
   /** One bit for each list of the `JobQueue` that contains the job. */
   lists = 0
   /** Keyed by the lane's name within the job. Undefined while there are none. */
@@ -58,12 +56,7 @@ export class LocalJob {
   /** Returns the state of a lane, and creates it if necessary. */
   getLane(name: string): LocalLane {
     this.lanes ??= new Map()
-    let lane = this.lanes.get(name)
-    if (lane === undefined) {
-      lane = { requiredRevision: 0, openStep: undefined, delayed: undefined }
-      this.lanes.set(name, lane)
-    }
-    return lane
+    return this.lanes.getOrInsert(name, { requiredRevision: 0 })
   }
 
   /** Discards the state of a lane in which no step is possible. */

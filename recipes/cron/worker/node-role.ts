@@ -101,9 +101,8 @@ export class NodeRole {
   #countPreceding({ members }: LiveIndex): number {
     let count = 0
     for (const [name, { value }] of members) {
-      if (!this.#precedes.has(value))
-        this.#precedes.set(value, hash(name) > this.rank && canReplace(value, this.#record!))
-      if (this.#precedes.get(value)) count++
+      const precedes = () => hash(name) > this.rank && canReplace(value, this.#record!)
+      if (this.#precedes.getOrInsertComputed(value, precedes)) count++
     }
     return count
   }

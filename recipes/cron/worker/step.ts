@@ -12,8 +12,8 @@ import type {
   RunOutcome,
   StoredLaneState,
   StoredPause,
+  StoredRecord,
 } from '../store/records.js'
-import type { StoredRecord } from '../store/stored-record.js'
 
 /** Records of a lane at one revision. */
 export interface LaneView {

@@ -1,12 +1,20 @@
 /** Runs small tasks in order, in slices, with a limit on those that wait for the cluster. */
 
-import type { Clock } from '../../../client/index.js'
+import type { Clock, Keyspace } from '../../../client/index.js'
 import { Fifo } from '../../../client/internal.js'
 import { takeBreak } from '../../core/loop-break.js'
 import { Slices } from '../../core/slices.js'
 
 /** A task. If it returns a promise, it is pending until the promise settles. Must not fail. */
 export type Task = () => Promise<void> | void
+
+/**
+ * Returns the upper bound on a node's requests of one kind in flight. Their responses may all
+ * arrive in one turn of the event loop, and each costs several times more without the pipeline.
+ */
+export function getPendingMax({ guarantees }: Keyspace): number {
+  return guarantees.transport === 'pipeline' ? 48 : 16
+}
 
 /** A queue of tasks. */
 export class TaskQueue {

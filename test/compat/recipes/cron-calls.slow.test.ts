@@ -3,17 +3,46 @@
 import { describe, expect, test } from '@jest/globals'
 import { nodeClock } from '../../../client/host/clock-node.js'
 import { silentLog } from '../../../client/host/log.js'
-import {
-  JOB_CALLS,
-  type JobCall,
-  type JobEffect,
-  type JobState,
-} from '../../../recipes/cron/store/call-table.js'
 import { Cron, type CronJob } from '../../../recipes/index.js'
 import { MemberClock } from '../../../testing/member-clock.js'
 import { sampleCases } from '../../support/depth.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { onBothServers } from './on-servers.js'
+
+/** `due`: a tick is unclaimed. `retrying`: a run waits for its next attempt. A job can be in several. */
+type JobState = 'due' | 'running' | 'retrying' | 'paused' | 'removed'
+
+/** The methods of `Cron` that change a job. */
+type JobCall = 'add' | 'put' | 'remove' | 'pause' | 'resume' | 'trigger' | 'backfill'
+
+/**
+ * - `none`, `refuse`: nothing is written; `refuse` fails with `not-found`.
+ * - `store`: attempts that start later use the new definition. A pause stays.
+ * - `delete`: all records go. An active run continues, but its end has no effect.
+ * - `hold`, `release`: ticks and the retries of earlier runs wait, or go on.
+ * - `run`: the requested run starts.
+ * - `overlap`: it waits, unless the job or the call sets a policy, which may skip it. `wait`: the
+ *   same, but it is never skipped.
+ */
+type JobEffect =
+  ('none' | 'refuse' | 'store' | 'delete' | 'hold' | 'release') | ('run' | 'overlap' | 'wait')
+
+/** The effect of each call in each state. docs/reference/recipes/cron.md shows a part. */
+const JOB_CALLS: Readonly<Record<JobCall, Readonly<Record<JobState, JobEffect>>>> = {
+  add: { due: 'none', running: 'none', retrying: 'none', paused: 'none', removed: 'store' },
+  put: { due: 'store', running: 'store', retrying: 'store', paused: 'store', removed: 'store' },
+  remove: {
+    due: 'delete',
+    running: 'delete',
+    retrying: 'delete',
+    paused: 'delete',
+    removed: 'none',
+  },
+  pause: { due: 'hold', running: 'hold', retrying: 'hold', paused: 'hold', removed: 'refuse' },
+  resume: { due: 'none', running: 'none', retrying: 'none', paused: 'release', removed: 'refuse' },
+  trigger: { due: 'run', running: 'overlap', retrying: 'run', paused: 'run', removed: 'refuse' },
+  backfill: { due: 'run', running: 'wait', retrying: 'run', paused: 'run', removed: 'refuse' },
+}
 
 const HOUR_MS = 3_600_000
 const TICK_MS = Date.UTC(2030, 0, 1)
