@@ -27,7 +27,7 @@ import type { Registry } from '../../registry/registry.js'
 import { SERVICE_NAMES, type ServiceOptions } from '../../registry/service-options.js'
 import { InstanceAgents } from './undici-agents.js'
 import { LegacyHandlerAdapter } from './undici-legacy-handler.js'
-import { RegistryRequest, type RequestRules } from './undici-request.js'
+import { dispatchToService, type RequestRules } from './undici-request.js'
 
 /** Options for {@link registryDispatcher}. */
 export interface RegistryDispatcherOptions extends ServiceOptions {
@@ -146,7 +146,7 @@ class RegistryDispatcher extends Dispatcher {
     if (name === undefined) return this.#agent.dispatch(options, handler)
     const host = name.isHost ? String(options.origin).split('/')[2]! : name.name + this.#suffix
     const validHost = /^[\w.:~-]+$/.test(host) ? host.toLowerCase() : undefined
-    return new RegistryRequest(this.#rules, options, handler, validHost).start(name)
+    return dispatchToService(this.#rules, name, validHost, options, handler)
   }
 
   override close(...args: unknown[]): Promise<void> {

@@ -18,7 +18,7 @@ import {
 import { type AttemptResult, sendWithRetries } from '../../registry/host/http-retries.js'
 import type { HttpServices, RequestedName } from '../../registry/http-services.js'
 import type { Instance } from '../../registry/instance.js'
-import { InstancePicker, type Target } from '../../registry/instance-picker.js'
+import { InstancePicker } from '../../registry/instance-picker.js'
 import type { Service } from '../../registry/service.js'
 
 type Controller = Dispatcher.DispatchController
@@ -48,94 +48,77 @@ const NOOP_CONTROLLER: Controller = {
   resume() {},
 }
 
-/** One request to a service. */
-export class RegistryRequest {
-  readonly #rules: RequestRules
-  #options: Options
-  readonly #handler: Dispatcher.DispatchHandler
-  readonly #host: string | undefined
-  #retriesLeft: number
-  #attempt: HttpAttempt | undefined
-  #hasRoom = true
-
-  /** @param host for the `Host` header. */
-  constructor(
-    rules: RequestRules,
-    options: Options,
-    handler: Dispatcher.DispatchHandler,
-    host: string | undefined,
-  ) {
-    this.#host = host
-    this.#rules = rules
-    this.#options = options
-    this.#handler = handler
-    this.#retriesLeft = rules.retries
-  }
-
-  /** Sends the request once the instances are loaded. @returns same as `Dispatcher.dispatch`. */
-  start(name: RequestedName): boolean {
-    this.#run(name).catch((error) => {
-      const controller = (this.#attempt?.controller as Controller | undefined) ?? NOOP_CONTROLLER
-      this.#handler.onResponseError?.(controller, error)
-    })
-    return this.#hasRoom
-  }
-
-  async #run(name: RequestedName): Promise<void> {
-    const { services, isFailure } = this.#rules
-    let key: string | undefined
-    try {
-      key = this.#rules.key(this.#options)
-      this.#options = copyOptions(this.#options)
-    } catch (error) {
-      throw toError(error)
-    }
-    const given = readProperty(this.#options, 'signal')
-    const signal = given instanceof AbortSignal ? given : undefined
-    const picker = new InstancePicker(services, { ...name, signal, getKey: () => key })
+/**
+ * Sends a request to a service once its instances are loaded.
+ *
+ * @param host for the `Host` header.
+ * @returns same as `Dispatcher.dispatch`.
+ */
+export function dispatchToService(
+  rules: RequestRules,
+  name: RequestedName,
+  host: string | undefined,
+  options: Options,
+  handler: Dispatcher.DispatchHandler,
+): boolean {
+  const given = readProperty(options, 'signal')
+  const signal = given instanceof AbortSignal ? given : undefined
+  let attempt: HttpAttempt | undefined
+  let retriesLeft = rules.retries
+  let hasRoom = true
+  const run = async () => {
+    const key = rules.key(options)
+    const request = copyOptions(options)
+    const picker = new InstancePicker(rules.services, { ...name, signal, getKey: () => key })
     await sendWithRetries(picker, {
-      send: (target, end) => this.#send(target, picker.tried, end),
-      isFailure,
-      shouldRetry: (failure) => this.#canRetry(failure) && this.#retriesLeft-- > 0,
+      send({ service, instance }, end) {
+        const mayRepeat = retriesLeft > 0 && request.idempotent !== false
+        const target = { service, instance, tried: picker.tried, mayRepeat }
+        let status: number | undefined
+        attempt = new HttpAttempt(target, {
+          host,
+          agent: rules.getAgent(service, instance),
+          request,
+          handler,
+          onResponse: (received) => {
+            status = received
+          },
+          onEnd: () => end({ status }),
+          onFailure: (failure) =>
+            end({ status, failure, abort: findAbort(attempt!, failure, given) }),
+        })
+        hasRoom = attempt.send()
+      },
+      isFailure: rules.isFailure,
+      shouldRetry: (failure) => canRetry(request, failure) && retriesLeft-- > 0,
     })
   }
+  run().catch((error) => {
+    const controller = attempt?.controller as Controller | undefined
+    // The reason of an abort is passed on as it is, even if it is not an error.
+    const isAbort = attempt !== undefined || signal?.aborted
+    handler.onResponseError?.(controller ?? NOOP_CONTROLLER, isAbort ? error : toError(error))
+  })
+  return hasRoom
+}
 
-  #send(target: Target, tried: readonly Instance[], end: (result: AttemptResult) => void): void {
-    const { service, instance } = target
-    const mayRepeat = this.#retriesLeft > 0 && this.#options.idempotent !== false
-    let status: number | undefined
-    this.#attempt = new HttpAttempt(
-      { service, instance, tried, mayRepeat },
-      {
-        host: this.#host,
-        agent: this.#rules.getAgent(service, instance),
-        request: this.#options,
-        handler: this.#handler,
-        onResponse: (received) => {
-          status = received
-        },
-        onEnd: () => end({ status }),
-        onFailure: (failure) => end({ status, failure, abort: this.#findAbort(failure) }),
-      },
-    )
-    this.#hasRoom = this.#attempt.send()
-  }
+function findAbort(
+  { controller, isWaiting }: HttpAttempt,
+  { error, isAbandoned, isOwn }: AttemptFailure,
+  signal: unknown,
+): AttemptResult['abort'] {
+  const isAborted = controller?.aborted || (!isOwn && isCallerError(error))
+  if (isAbandoned || !isAborted) return undefined
+  // undici's request() hides the reason of its signal once the response has started.
+  return { reason: readProperty(signal, 'reason') ?? error, wasWaiting: isWaiting }
+}
 
-  #findAbort({ error, isAbandoned, isOwn }: AttemptFailure): AttemptResult['abort'] {
-    const { controller, isWaiting } = this.#attempt!
-    const isAborted = controller?.aborted || (!isOwn && isCallerError(error))
-    if (isAbandoned || !isAborted) return undefined
-    // undici's request() hides the reason of its signal once the response has started.
-    const reason = readProperty(readProperty(this.#options, 'signal'), 'reason') ?? error
-    return { reason, wasWaiting: isWaiting }
-  }
-
-  #canRetry({ error, stage, isAbandoned, isOwn, isRepeatable }: AttemptFailure): boolean {
-    const { method, idempotent = IDEMPOTENT_METHODS.includes(method) } = this.#options
-    if (isAbandoned) return isRepeatable && (stage === 'connecting' || idempotent)
-    if (stage !== 'connecting' || isOwn || isCallerError(error)) return false
-    return idempotent || isConnectError(error)
-  }
+function canRetry(request: Options, failure: AttemptFailure): boolean {
+  const { idempotent = IDEMPOTENT_METHODS.includes(request.method) } = request
+  const { error, stage, isAbandoned, isOwn, isRepeatable } = failure
+  if (isAbandoned) return isRepeatable && (stage === 'connecting' || idempotent)
+  if (stage !== 'connecting' || isOwn || isCallerError(error)) return false
+  return idempotent || isConnectError(error)
 }
 
 /** Copies what undici reads during `dispatch`, since the caller may change it afterwards. */
