@@ -42,7 +42,6 @@ const TOOL_TESTS = [
   '**/test/sim/canaries/found.*',
   '**/test/sim/runs/{banned-globals,run-plan}.*',
   '**/bench/{main,report,peers/servers}.*',
-  '**/test/raft/mistakes.*',
   '**/test/commands/npm-scripts.*',
 ]
 /** Tests with other people's programs, which are slow to install or to build. Likewise. */

@@ -10,9 +10,6 @@
  * - *one committed entry per index*: at a committed index, all members have an entry of the same
  *   term;
  * - *leader completeness*: a new leader's log has all entries committed in earlier terms.
- *
- * test/raft/safety-checker.ts has the same rules. Here members are observed only when they emit
- * output, not after each call.
  */
 
 import { assertInvariant } from './invariant-violation.js'

@@ -17,7 +17,7 @@ import {
   type Message,
   MessageType,
 } from '../../client/wire/generated/raft.js'
-import type { Raft, RaftConfig, RaftInitialState, Ready } from '../../server/raft/raft.js'
+import { Raft, type Ready } from '../../server/raft/raft.js'
 import { InvariantViolation } from '../checkers/invariant-violation.js'
 import { hashAfter } from '../checkers/log-checker.js'
 import {
@@ -29,7 +29,7 @@ import {
 import type { SeededRandom } from '../support/random.js'
 import { type EventQueue, UNITS_PER_TICK } from './events.js'
 import type { Faults } from './faults.js'
-import type { ObservedNode, SafetyChecker } from './safety-checker.js'
+import type { NodeChecker, ObservedNode } from './node-checker.js'
 
 /** Number of consecutive outputs above which an endless loop is assumed. */
 const READY_COUNT_MAX = 10_000
@@ -37,15 +37,11 @@ const READY_COUNT_MAX = 10_000
 /** Maximum duration of a sync, in ticks. */
 const SYNC_TICKS_MAX = 100
 
-/** Creates a Raft core. Tests pass their own factory to insert bugs. */
-export type CoreFactory = (config: RaftConfig, initial: RaftInitialState) => Raft
-
 /** The parts of the simulation that a node uses. */
 export interface NodeEnvironment {
   readonly events: EventQueue
   readonly faults: Faults
-  readonly checker: SafetyChecker
-  readonly createCore: CoreFactory
+  readonly checker: NodeChecker
   readonly isCalm: boolean
   send(message: Message): void
   sendSnapshot(message: Message, state: MachineState): void
@@ -107,9 +103,10 @@ export class SimulatedNode implements ObservedNode {
 
   /** Starts the node from its durable state. */
   start(): void {
-    const { faults, checker, createCore } = this.sim
+    const { faults, checker } = this.sim
     const { durable, backend } = this.disk
     this.incarnation++
+    checker.commits.recordEnd(this.id)
     this.requested = new LogImage()
     this.requested.hardState = durable.hardState
     this.requested.base = durable.base
@@ -122,7 +119,7 @@ export class SimulatedNode implements ObservedNode {
     this.isApplying = false
     this.isDrainScheduled = false
     this.snapshots.clear()
-    this.raft = createCore(
+    this.raft = new Raft(
       { ...faults, id: this.id, random: () => this.random.next() },
       {
         hardState: { ...durable.hardState },
@@ -265,7 +262,7 @@ export class SimulatedNode implements ObservedNode {
     const { durable } = this
     for (const entry of committed) {
       const held = durable.base.index >= entry.index || durable.term(entry.index) === entry.term
-      if (!held && !this.sim.checker.outcomesOnly) {
+      if (!held) {
         throw new InvariantViolation(
           'applied entries are durable',
           `node ${this.id} applies entry ${entry.index}, which is not on its disk`,

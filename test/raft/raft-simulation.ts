@@ -9,7 +9,7 @@
  */
 
 import { ConfState, type Entry, EntryType, type Message } from '../../client/wire/generated/raft.js'
-import { ProposalDropped, Raft } from '../../server/raft/raft.js'
+import { ProposalDropped, type Raft } from '../../server/raft/raft.js'
 import { InvariantViolation } from '../checkers/invariant-violation.js'
 import { mixHash } from '../checkers/log-checker.js'
 import type { MachineState } from '../support/disk/raft-disk.js'
@@ -17,8 +17,8 @@ import { SeededRandom } from '../support/random.js'
 import { EventQueue, UNITS_PER_TICK } from './events.js'
 import { drawFaults, type Faults } from './faults.js'
 import { Network } from './network.js'
-import { type CoreFactory, type NodeEnvironment, SimulatedNode } from './node.js'
-import { SafetyChecker } from './safety-checker.js'
+import { type NodeEnvironment, SimulatedNode } from './node.js'
+import { NodeChecker, START } from './node-checker.js'
 import { listMembers, requestRead, startWorkload, type WorkloadEnvironment } from './workload.js'
 
 /** Time in which the group must recover, in election timeouts. */
@@ -30,18 +30,6 @@ const CALM_ELECTIONS_MAX = 60
 const BACKLOG_TICKS = 4
 /** Number of events above which an endless loop is assumed. */
 const EVENT_COUNT_MAX = 2_000_000
-/** Initial state of all nodes. It includes entry 1 of term 1, which defines the voters. */
-const START = { index: 1, term: 1, hash: 0 }
-
-/** Options for a run. */
-export interface RaftSimulationOptions {
-  /** Creates the Raft cores. Default: the real implementation. */
-  readonly createCore?: CoreFactory
-  /** Replaces some of the faults that are drawn from the seed. */
-  readonly faults?: Partial<Faults>
-  /** Checks only effects that users can observe, not internal invariants. Default: false. */
-  readonly outcomesOnly?: boolean
-}
 
 /** Result of a run. */
 export interface RaftSimulationResult {
@@ -60,9 +48,8 @@ export class RaftSimulation implements NodeEnvironment, WorkloadEnvironment {
   readonly random: SeededRandom
   readonly faults: Faults
   readonly network: Network
-  readonly checker: SafetyChecker
+  readonly checker = new NodeChecker()
   readonly nodes = new Map<bigint, SimulatedNode>()
-  readonly createCore: CoreFactory
   isCalm = false
   /** The latest configuration that any node has applied. */
   newestConf: ConfState
@@ -73,16 +60,9 @@ export class RaftSimulation implements NodeEnvironment, WorkloadEnvironment {
   private marker: { text: string; index: number } | undefined
   private eventCount = 0
 
-  constructor(seed: number, options: RaftSimulationOptions) {
+  constructor(seed: number) {
     this.random = new SeededRandom(seed)
-    this.faults = { ...drawFaults(this.random.fork()), ...options.faults }
-    this.createCore = options.createCore ?? ((config, initial) => new Raft(config, initial))
-    this.checker = new SafetyChecker(
-      this.nodes,
-      START.index,
-      START.term,
-      options.outcomesOnly ?? false,
-    )
+    this.faults = drawFaults(this.random.fork())
     this.network = new Network(this.events, this.random.fork(), this.faults, {
       deliver: (message) => this.nodes.get(message.to)?.receive(message),
       unreachable: ({ from, to }) => {
@@ -289,12 +269,9 @@ export class RaftSimulation implements NodeEnvironment, WorkloadEnvironment {
 }
 
 /** Executes a run. If it fails, the error message starts with the command that reproduces it. */
-export function runRaftSimulation(
-  seed: number,
-  options: RaftSimulationOptions = {},
-): RaftSimulationResult {
+export function runRaftSimulation(seed: number): RaftSimulationResult {
   try {
-    return new RaftSimulation(seed, options).run()
+    return new RaftSimulation(seed).run()
   } catch (error) {
     const reason = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
     throw new Error(

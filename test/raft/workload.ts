@@ -15,14 +15,14 @@ import type { SeededRandom } from '../support/random.js'
 import type { Faults } from './faults.js'
 import type { Network } from './network.js'
 import type { SimulatedNode } from './node.js'
-import type { SafetyChecker } from './safety-checker.js'
+import type { NodeChecker } from './node-checker.js'
 
 /** The part of a run that the workload uses. */
 export interface WorkloadEnvironment {
   readonly random: SeededRandom
   readonly faults: Faults
   readonly network: Network
-  readonly checker: SafetyChecker
+  readonly checker: NodeChecker
   readonly nodes: ReadonlyMap<bigint, SimulatedNode>
   readonly isCalm: boolean
   readonly newestConf: ConfState
