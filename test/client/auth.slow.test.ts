@@ -5,7 +5,7 @@ import { subject } from '../support/client/subject.js'
 import { enableAuth, ROOT, removeAuth } from '../support/client/users.js'
 import { expectFailure, takeEvents } from '../support/outcome.js'
 
-const READER = { username: 'reader', password: 'quiet' }
+const READER = { username: 'reader', password: 'reads:with:colons' }
 
 subject(
   'auth',
@@ -20,6 +20,10 @@ subject(
     })
     const as = (auth: { username: string; password: string }) => server.connect({ auth })
     const asRoot = () => as(ROOT)
+    const invalidateTokens = async () => {
+      await asRoot().auth.users.add('passing', 'x')
+      await asRoot().auth.users.delete('passing')
+    }
     afterAll(async () => {
       await using root = as(ROOT)
       // Another kind of client uses the same server next.
@@ -35,6 +39,44 @@ subject(
       expect(permissions.map(({ access, key }) => [access, Buffer.from(key).toString()])).toEqual([
         ['read', 'open/'],
       ])
+    })
+
+    test('permissions, roles and users can be added and taken away', async () => {
+      const { auth, maintenance } = asRoot()
+      const { users, roles } = auth
+      await roles.add('writes')
+      await roles.grant('writes', 'write', 'one')
+      await roles.grant('writes', 'readwrite', { fromKey: 'z' })
+      const text = (bytes: Uint8Array) => Buffer.from(bytes).toString()
+      const { permissions } = await roles.get('writes')
+      expect(permissions.map((one) => [one.access, text(one.key), text(one.rangeEnd)])).toEqual([
+        ['write', 'one', ''],
+        ['readwrite', 'z', '\0'],
+      ])
+      await roles.revoke('writes', { fromKey: 'z' })
+      expect((await roles.get('writes')).permissions).toHaveLength(1)
+      await users.add('temp', 'x')
+      await users.grantRole('temp', 'writes')
+      await users.revokeRole('temp', 'writes')
+      await users.changePassword('temp', 'y')
+      const temp = as({ username: 'temp', password: 'y' })
+      expect((await expectFailure(temp.kv.get('one'))).code).toBe('permission-denied')
+      await users.delete('temp')
+      await roles.delete('writes')
+      expect(await roles.list()).not.toContain('writes')
+      expect((await expectFailure(users.get('temp'))).code).toBe('auth-state')
+      if ((await maintenance.status()).version.startsWith('3.4.'))
+        expect((await expectFailure(auth.status())).code).toBe('unimplemented')
+      else expect(await auth.status()).toMatchObject({ enabled: true })
+    })
+
+    test.each([
+      { CONCLAVE_USER: `${READER.username}:${READER.password}` },
+      { ETCDCTL_USER: READER.username, ETCDCTL_PASSWORD: READER.password },
+    ])('the user may come from %j', async (env) => {
+      const { kv } = server.connect({ env })
+      await kv.get('open/a')
+      expect((await expectFailure(kv.put('open/a', '2'))).code).toBe('permission-denied')
     })
 
     test('a user may do what its roles allow, and nothing else', async () => {
@@ -59,11 +101,15 @@ subject(
         false as const,
         { ...ROOT, password: 'wrong' },
         { username: 'nobody', password: 'x' },
-      ])
-        expect(await expectFailure(server.connect({ auth }).kv.put('open/a', 'b'))).toMatchObject({
+      ]) {
+        const one = server.connect({ auth })
+        expect(await expectFailure(one.kv.put('open/a', 'b'))).toMatchObject({
           code: 'unauthenticated',
           outcomeUnknown: false,
         })
+        for (const act of [() => one.kv.get('open/a'), () => takeEvents(one.watch('open/a'), 1)])
+          expect((await expectFailure(act)).code).toBe('unauthenticated')
+      }
     })
 
     test('maintenance calls without permission are rejected, and their outcome is known', async () => {
@@ -80,6 +126,14 @@ subject(
         ])
           expect(await expectFailure(act)).toMatchObject({ code, outcomeUnknown: false })
       }
+    })
+
+    test('a wrong password fails a lease renewal at once, and the error does not show it', async () => {
+      const auth = { ...ROOT, password: 'not this one' }
+      const { kv, lease } = server.connect({ auth, timeoutMs: 120_000 })
+      expect((await expectFailure(kv.put('k', 'v'))).message).not.toContain(auth.password)
+      const lost = await new Promise((onLost) => lease.keepAlive(1n, { onLost }))
+      expect(lost).toMatchObject({ code: 'unauthenticated' })
     })
 
     test('a watch also needs permission to read', async () => {
@@ -106,6 +160,35 @@ subject(
         await one.kv.put('open/a', 'after')
         expect((await takeEvents(watcher, 1))[0]?.kv.text()).toBe('after')
         expect(await one.lease.keepAliveOnce(id)).toBe(60)
+      })
+
+      test('is replaced for many reads at once, none of which fails', async () => {
+        const reader = server.connect({ auth: READER, pipeline: 'off' })
+        await reader.kv.get('open/a')
+        await invalidateTokens()
+        await Promise.all(Array.from({ length: 200 }, () => reader.kv.get('open/a')))
+        expect(reader.metrics().calls['KV/Range']).toMatchObject({ succeeded: 201, failed: {} })
+      })
+
+      test('is replaced for a write, which is executed once', async () => {
+        const { kv } = asRoot()
+        await kv.put(server.keyPrefix, '0')
+        await invalidateTokens()
+        await kv.put(server.keyPrefix, '1')
+        expect((await kv.get(server.keyPrefix))?.version).toBe(2)
+      })
+
+      test('is replaced for a new watch, and the earlier watch continues', async () => {
+        const reader = as(READER)
+        const first = reader.watch('open/first')
+        await first.created
+        await invalidateTokens()
+        const second = reader.watch('open/second')
+        await second.created
+        await asRoot().kv.put('open/first', '1')
+        await asRoot().kv.put('open/second', '2')
+        expect((await takeEvents(first, 1))[0]?.kv.text()).toBe('1')
+        expect((await takeEvents(second, 1))[0]?.kv.text()).toBe('2')
       })
 
       test('is replaced once users have changed', async () => {
@@ -138,9 +221,24 @@ subject(
         })
       for (const act of [
         () => users.add('', 'x'),
+        () => users.add('a', ''),
+        () => users.grantRole('root', ''),
+        () => roles.grant('reading', 'read', ''),
         () => roles.grant('reading', 'all' as never, 'a'),
       ])
-        expect((await expectFailure(act)).code).toBe('invalid-argument')
+        expect(await expectFailure(act)).toMatchObject({
+          code: 'invalid-argument',
+          etcd: undefined,
+        })
+    })
+
+    test('credentials are ignored while authentication is disabled', async () => {
+      await asRoot().auth.disable()
+      const one = as({ username: 'who', password: 'ever' })
+      await one.kv.put('k', 'v')
+      await one.watch('k').created
+      await asRoot().auth.enable()
+      expect((await expectFailure(one.kv.get('k'))).code).toBe('unauthenticated')
     })
   },
   // The cheapest password hash, since hashing is not tested here.
