@@ -74,7 +74,8 @@ describe('a period', () => {
       for (let day = 0; day < 120; day++) {
         const at = Date.parse(after) / 1_000 + day * 86_400
         const { from, offset, offsetBefore } = getTimeZone(zone).periodAt(at)
-        if (offset !== offsetBefore) changes.add(new Date(from * 1_000).toISOString())
+        if (offset !== offsetBefore && from * 1_000 > Date.parse(after))
+          changes.add(new Date(from * 1_000).toISOString())
       }
       expect([...changes]).toEqual(expected.map((text) => text.replace('Z', ':00.000Z')))
     },
