@@ -29,11 +29,12 @@ test('each peer is reported at most once in ten minutes, and the number of repor
   report(0)
   report(0)
   expect(reported).toEqual([
-    { peer: '0', peerUrls: 'http://h:1', localCluster: '1', peerCluster: '2' },
+    { peer: '0', peerUrls: 'http://h:1', localCluster: '1', peerCluster: '2', count: 1 },
   ])
   for (let id = 1; id < 2 * CLUSTER_MISMATCH_PEERS_MAX; id++) report(id)
-  expect(reported).toHaveLength(CLUSTER_MISMATCH_PEERS_MAX)
+  // The other peers share one line.
+  expect(reported).toHaveLength(CLUSTER_MISMATCH_PEERS_MAX + 1)
   await clock.run(600_000)
   report(0)
-  expect(reported).toHaveLength(CLUSTER_MISMATCH_PEERS_MAX + 1)
+  expect(reported).toHaveLength(CLUSTER_MISMATCH_PEERS_MAX + 2)
 })

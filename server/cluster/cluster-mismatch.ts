@@ -8,6 +8,7 @@ import {
   CLUSTER_MISMATCH_PEERS_MAX,
   CLUSTER_MISMATCH_WARNING_INTERVAL_MS,
 } from '../config/limits.js'
+import { RepeatedWarning } from '../host/log/repeated-warning.js'
 
 const CLUSTER_ID_PATTERN = /\(cluster ([0-9a-f]{1,16})\)$/
 
@@ -42,37 +43,29 @@ export interface MismatchedPeer {
 
 /** Warns about peers from other clusters, at most once every 10 minutes for each peer. */
 export class ClusterMismatchWarnings {
-  readonly #clock: Clock
-  readonly #log: Log
+  readonly #warning: RepeatedWarning
   readonly #clusterId: bigint
-  /**
-   * Earliest time of the next warning by peer id, in monotonic milliseconds. Has at most
-   * `CLUSTER_MISMATCH_PEERS_MAX` entries.
-   */
-  readonly #nextWarningMs = new Map<bigint, number>()
 
   constructor(clock: Clock, log: Log, clusterId: bigint) {
-    this.#clock = clock
-    this.#log = log
+    this.#warning = new RepeatedWarning(
+      log,
+      'cluster ID mismatch: a peer belongs to another cluster',
+      {
+        clock,
+        intervalMs: CLUSTER_MISMATCH_WARNING_INTERVAL_MS,
+        keysMax: CLUSTER_MISMATCH_PEERS_MAX,
+      },
+    )
     this.#clusterId = clusterId
   }
 
   report({ id, address, clusterId }: MismatchedPeer): void {
-    const nowMs = this.#clock.now()
-    const nextMs = this.#nextWarningMs.get(id)
-    if (nextMs === undefined ? this.#isFull(nowMs) : nowMs < nextMs) return
-    this.#nextWarningMs.set(id, nowMs + CLUSTER_MISMATCH_WARNING_INTERVAL_MS)
-    this.#log.warn('cluster ID mismatch: a peer belongs to another cluster', {
+    const fields = {
       peer: id.toString(16),
       peerUrls: address,
       localCluster: this.#clusterId.toString(16),
       peerCluster: clusterId?.toString(16) ?? 'unknown',
-    })
-  }
-
-  #isFull(nowMs: number): boolean {
-    for (const [id, nextMs] of this.#nextWarningMs)
-      if (nextMs <= nowMs) this.#nextWarningMs.delete(id)
-    return this.#nextWarningMs.size >= CLUSTER_MISMATCH_PEERS_MAX
+    }
+    this.#warning.report(fields, fields.peer)
   }
 }

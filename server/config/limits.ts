@@ -157,7 +157,7 @@ export const REMOVED_PEER_GRACE_PERIOD_MS = 1_000
 /** Interval in milliseconds between warnings about the same peer from another cluster. */
 export const CLUSTER_MISMATCH_WARNING_INTERVAL_MS = 600_000
 
-/** Maximum number of peers from other clusters that are reported per interval. */
+/** Maximum number of peers from other clusters that get their own warning in an interval. */
 export const CLUSTER_MISMATCH_PEERS_MAX = 64
 
 /** Interval in milliseconds between warnings that a member has no leader. */

@@ -10,6 +10,7 @@ import type { Log } from '../../../client/host/log.js'
 import type { PutRequest, UserUsage } from '../../../client/wire/generated/rpc.js'
 import { RpcError } from '../../../client/wire/status.js'
 import { readUserRefusal } from '../../../client/wire/user-limits.js'
+import { RepeatedWarning } from '../../host/log/repeated-warning.js'
 import { decodeKey } from '../../mvcc/interval.js'
 import { estimateStoredBytes } from '../../mvcc/key-index.js'
 import type { ClientCall } from '../../state/auth/effects.js'
@@ -24,9 +25,6 @@ import { Room } from './room.js'
 import { describeAccount, listUsages } from './usages.js'
 import { type Amount, callBoth, subtract } from './write-meter.js'
 import { WriteThrottle } from './write-throttle.js'
-
-/** Minimum time between two log lines about one user, in milliseconds. */
-const LOG_INTERVAL_MS = 60_000
 
 /** Dependencies of {@link UserIsolation}. */
 export interface UserIsolationOptions {
@@ -44,13 +42,17 @@ export class UserIsolation {
   readonly #options: UserIsolationOptions
   readonly #throttle: WriteThrottle
   readonly #pageOverhead: PageOverhead
-  /** When the last refusal of a user was logged, oldest first. */
-  readonly #loggedAtMs = new Map<string, number>()
+  readonly #refusals: RepeatedWarning
   #accounts: Accounts | undefined
   #room: Room | undefined
 
   constructor(options: UserIsolationOptions) {
     this.#options = options
+    this.#refusals = new RepeatedWarning(
+      options.log,
+      'refused a write of a user that has no room',
+      { clock: options.clock },
+    )
     this.#pageOverhead = new PageOverhead(options.usedBytes)
     this.#throttle = new WriteThrottle(options.spaceManager)
   }
@@ -86,7 +88,7 @@ export class UserIsolation {
       if (leaseGrant === undefined) return this.#admitPuts(context, call)
       checkLease(context, leaseGrant)
     } catch (error) {
-      this.#logRefusal(username, error, nowMs)
+      this.#logRefusal(username, error)
       throw error
     }
     const sum = user.pendingLeases.at(nowMs).add({ count: 1, bytes: 0 })
@@ -112,13 +114,9 @@ export class UserIsolation {
       .map((account) => describeAccount(machine, room, account))
   }
 
-  #logRefusal(user: string, error: unknown, nowMs: number): void {
+  #logRefusal(user: string, error: unknown): void {
     const reason = error instanceof RpcError ? readUserRefusal(error.details) : undefined
-    for (const [name, atMs] of this.#loggedAtMs)
-      if (nowMs - atMs >= LOG_INTERVAL_MS) this.#loggedAtMs.delete(name)
-    if (reason === undefined || this.#loggedAtMs.has(user)) return
-    this.#loggedAtMs.set(user, nowMs)
-    this.#options.log.warn('refused a write of a user that has no room', { user, reason })
+    if (reason !== undefined) this.#refusals.report({ user, reason }, user)
   }
 
   #admitPuts(context: CheckContext, call: ClientCall): (() => void) | undefined {

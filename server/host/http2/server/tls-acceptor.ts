@@ -15,9 +15,6 @@ const ALPN_PROTOCOLS = ['h2', 'http/1.1']
 /** Maximum number of unfinished handshakes from one address. */
 const HANDSHAKES_PER_ADDRESS_MAX = 1_000
 
-/** Number of reasons for failed handshakes that are logged separately. The rest share a warning. */
-const REASONS_MAX = 100
-
 /** Called after a successful handshake and verification, with the TCP connection as well. */
 type OnSecure = (socket: TLSSocket, tcpSocket: Socket, commonName: string | undefined) => void
 
@@ -39,9 +36,7 @@ export class TlsAcceptor {
   readonly #requiresCertificate: boolean
   readonly #verifyClient: ListenTlsOptions['verifyClient']
   readonly #onSecure: OnSecure
-  readonly #log: Log
-  /** One warning for each reason, so that a frequent failure does not hide another. */
-  readonly #failures = new Map<string, RepeatedWarning>()
+  readonly #failures: RepeatedWarning
   /** The remote address of each unfinished handshake. */
   readonly #handshakes = new Map<Socket, string>()
   readonly #handshakesByAddress = new Map<string, number>()
@@ -62,7 +57,7 @@ export class TlsAcceptor {
     this.#requiresCertificate = requireClientCertificate ?? hasClientCa
     this.#verifyClient = verifyClient
     this.#onSecure = onSecure
-    this.#log = log
+    this.#failures = new RepeatedWarning(log, 'a TLS handshake failed')
   }
 
   /** Starts the handshake on a TCP connection. */
@@ -130,10 +125,6 @@ export class TlsAcceptor {
   }
 
   #report(reason: string, peer: string): void {
-    const key = this.#failures.has(reason) || this.#failures.size < REASONS_MAX ? reason : ''
-    const warning =
-      this.#failures.get(key) ?? new RepeatedWarning(this.#log, 'a TLS handshake failed')
-    this.#failures.set(key, warning)
-    warning.report({ peer, reason })
+    this.#failures.report({ peer, reason }, reason)
   }
 }
