@@ -18,7 +18,7 @@ export function listMissing(
   const namesByReason = new Map<string, string[]>()
   for (const member of members.filter(({ metrics }) => metrics?.find(metric) === undefined)) {
     const reason = explain(member, what)
-    namesByReason.set(reason, [...(namesByReason.get(reason) ?? []), member.name])
+    namesByReason.getOrInsert(reason, []).push(member.name)
   }
   return [...namesByReason].map(([reason, names]) => ({
     check,

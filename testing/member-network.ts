@@ -69,8 +69,7 @@ export class MemberNetwork {
 
   /** Cuts the link from one process to another. Open calls and streams fail. */
   cut(from: string, to: string): void {
-    const cuts = this.#cutLinks.get(from) ?? new Set()
-    this.#cutLinks.set(from, cuts.add(to))
+    this.#cutLinks.getOrInsert(from, new Set()).add(to)
     this.#abortConnections((connection) => connection.from === from && connection.to === to)
   }
 

@@ -28,34 +28,30 @@ export async function listLiveValues(
 ): Promise<string[]> {
   const signal = AbortSignal.timeout(Math.ceil(options.commandTimeout))
   const endpoints = await findEndpoints(options, signal)
-  const client = createClient(options, endpoints, {
+  await using client = createClient(options, endpoints, {
     retry: { attemptsMax: endpoints.length },
     requireLeader: false,
   })
   const read = { intent: 'read', signal } as const
-  try {
-    switch (kind) {
-      case 'key':
-        return await listKeys(client, prefix, signal)
-      case 'lease':
-        return (await client.rpc(Lease.leaseLeases, {}, read)).leases.map(({ ID }) =>
-          formatLeaseId(ID),
-        )
-      case 'member':
-        return (await client.rpc(Cluster.memberList, {}, read)).members.map(({ ID }) =>
-          ID.toString(16),
-        )
-      case 'user':
-        return (await client.rpc(Auth.userList, {}, read)).users
-      case 'role':
-        return (await client.rpc(Auth.roleList, {}, read)).roles
-      default: {
-        const { listRecipeNames } = await import('../recipes/inspect/live-names.js')
-        return await listRecipeNames(client, kind, { prefix: recipePrefix, typed: prefix, signal })
-      }
+  switch (kind) {
+    case 'key':
+      return await listKeys(client, prefix, signal)
+    case 'lease':
+      return (await client.rpc(Lease.leaseLeases, {}, read)).leases.map(({ ID }) =>
+        formatLeaseId(ID),
+      )
+    case 'member':
+      return (await client.rpc(Cluster.memberList, {}, read)).members.map(({ ID }) =>
+        ID.toString(16),
+      )
+    case 'user':
+      return (await client.rpc(Auth.userList, {}, read)).users
+    case 'role':
+      return (await client.rpc(Auth.roleList, {}, read)).roles
+    default: {
+      const { listRecipeNames } = await import('../recipes/inspect/live-names.js')
+      return await listRecipeNames(client, kind, { prefix: recipePrefix, typed: prefix, signal })
     }
-  } finally {
-    client.close()
   }
 }
 

@@ -26,8 +26,7 @@ const keptByClient = new WeakMap<Client, Kept>()
 
 /** Returns the current report. Asks only the client's endpoints. */
 export async function readClusterReport(client: Client): Promise<Report> {
-  const kept = keptByClient.get(client) ?? {}
-  keptByClient.set(client, kept)
+  const kept = keptByClient.getOrInsert(client, {})
   const states = await readStates(client)
   const { last } = kept
   if (last?.states === states && client.clock.now() < last.untilMs) return last.report

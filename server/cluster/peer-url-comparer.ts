@@ -71,11 +71,7 @@ export class PeerUrlComparer {
   }
 
   #resolveAddress(name: string): Promise<string | undefined> {
-    const known = this.#addresses.get(name)
-    if (known !== undefined) return known
-    const lookup = this.#lookUp(name)
-    this.#addresses.set(name, lookup)
-    return lookup
+    return this.#addresses.getOrInsertComputed(name, () => this.#lookUp(name))
   }
 
   async #lookUp(name: string): Promise<string | undefined> {

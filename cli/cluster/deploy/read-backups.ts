@@ -58,12 +58,8 @@ function listReachable(context: CliContext, platform: Platform, signal: AbortSig
 
 /** A restore shows the time of the file, if its name has none. */
 async function finishFile(path: string, atMs: number): Promise<void> {
-  const file = await open(path, 'r+')
-  try {
-    await file.chmod(0o600)
-    await file.utimes(new Date(), new Date(atMs))
-    await file.sync()
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r+')
+  await file.chmod(0o600)
+  await file.utimes(new Date(), new Date(atMs))
+  await file.sync()
 }

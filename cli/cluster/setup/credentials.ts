@@ -73,28 +73,26 @@ export async function credentials(
   const hasFolder = isGiven('dir') || ClusterFolder.exists(flags.dir)
   const cluster = hasFolder ? await ClusterFolder.open(flags.dir) : undefined
   if (cluster === undefined) await context.prepareConnection()
-  const client = cluster ? connectAsRoot(context, cluster, isGiven('endpoints')) : context.client
-  try {
-    const user = new ServiceUser(client, name)
-    const state = await user
-      .read()
-      .catch((error) => explainFailure(error, context, cluster, flags.dir))
-    const call = {
-      context,
-      client,
-      name,
-      flags: removeStars(flags, flags.revoke ? state.permissions : []),
-      hasPrefix: isGiven('prefix'),
-      user,
-      state,
-      cluster,
-    }
-    await withFileErrors(`write ${flags.dir}`, () => (flags.revoke ? revoke(call) : grant(call)))
-    if (!flags.revoke) context.printError(describeLiteralStars(flags))
-    if (cluster === undefined && !flags.revoke) await warnIfOpen(context)
-  } finally {
-    client.close()
+  await using client = cluster
+    ? connectAsRoot(context, cluster, isGiven('endpoints'))
+    : context.client
+  const user = new ServiceUser(client, name)
+  const state = await user
+    .read()
+    .catch((error) => explainFailure(error, context, cluster, flags.dir))
+  const call = {
+    context,
+    client,
+    name,
+    flags: removeStars(flags, flags.revoke ? state.permissions : []),
+    hasPrefix: isGiven('prefix'),
+    user,
+    state,
+    cluster,
   }
+  await withFileErrors(`write ${flags.dir}`, () => (flags.revoke ? revoke(call) : grant(call)))
+  if (!flags.revoke) context.printError(describeLiteralStars(flags))
+  if (cluster === undefined && !flags.revoke) await warnIfOpen(context)
   return ExitCode.SUCCESS
 }
 

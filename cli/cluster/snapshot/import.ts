@@ -34,7 +34,7 @@ export async function importCluster(
     throw badArguments(
       'all members of --initial-cluster must start from the same snapshot: add --save-snapshot <file>, and run "snapshot restore" with that file for the other members',
     )
-  const client = createClient(context.options, fromEtcd)
+  await using client = createClient(context.options, fromEtcd)
   const fetchBackup = async (path: string, progress: Progress): Promise<void> => {
     progress.startStep('Downloading snapshot')
     await download(client, path, hasTimeout ? context.options.commandTimeout : undefined, progress)
@@ -45,14 +45,10 @@ export async function importCluster(
     }
     progress.startStep('Restoring')
   }
-  try {
-    // After a linearizable read, the member has applied all writes that were acknowledged before.
-    await readRevision(client)
-    const { revision } = await restoreMember(context, fetchBackup, flags)
-    await reportLaterWrites(context, client, revision - bumpRevision)
-  } finally {
-    client.close()
-  }
+  // After a linearizable read, the member has applied all writes that were acknowledged before.
+  await readRevision(client)
+  const { revision } = await restoreMember(context, fetchBackup, flags)
+  await reportLaterWrites(context, client, revision - bumpRevision)
   return ExitCode.SUCCESS
 }
 

@@ -71,8 +71,8 @@ export class Measurements {
     this.#latencies.push(ms / 1000)
     this.count++
     const second = Math.floor((this.#endMs - ms + this.#wallOffsetMs) / 1000)
-    const sample = this.seconds.get(second) ?? { count: 0, minMs: ms, maxMs: ms, sumMs: 0 }
-    if (sample.count++ === 0) this.seconds.set(second, sample)
+    const sample = this.seconds.getOrInsert(second, { count: 0, minMs: ms, maxMs: ms, sumMs: 0 })
+    sample.count++
     sample.minMs = Math.min(sample.minMs, ms)
     sample.maxMs = Math.max(sample.maxMs, ms)
     sample.sumMs += ms

@@ -124,12 +124,8 @@ export async function withClient<T>(
   endpoint: string,
   use: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const client = createClient(context.options, [endpoint])
-  try {
-    return await use(client)
-  } finally {
-    client.close()
-  }
+  await using client = createClient(context.options, [endpoint])
+  return await use(client)
 }
 
 /** Returns `--endpoints`, or with `--cluster` the client URLs of all members. */

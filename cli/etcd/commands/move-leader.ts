@@ -14,12 +14,8 @@ export const moveLeader: Action<Readonly<Record<never, never>>> = async (context
   const targetID = parseOrThrow(() => parseHex64(args[0]!), badArguments)
   const printer = context.membershipPrinter
   const from = await findLeaderEndpoint(context)
-  const client = createClient(context.options, [from.endpoint])
-  try {
-    await client.rpc(Maintenance.moveLeader, { targetID })
-  } finally {
-    client.close()
-  }
+  await using client = createClient(context.options, [from.endpoint])
+  await client.rpc(Maintenance.moveLeader, { targetID })
   context.print(printer.moveLeader(from.id, targetID))
   return ExitCode.SUCCESS
 }
@@ -30,15 +26,13 @@ async function findLeaderEndpoint({
 }: CliContext): Promise<{ endpoint: string; id: bigint }> {
   let failure: ConclaveError | undefined
   for (const endpoint of options.endpoints) {
-    const client = createClient(options, [endpoint])
+    await using client = createClient(options, [endpoint])
     try {
       const { leader, header } = await client.maintenance.status()
       if (header.memberId === leader) return { endpoint, id: leader }
     } catch (error) {
       if (!(error instanceof ConclaveError)) throw error
       failure ??= error
-    } finally {
-      client.close()
     }
   }
   if (failure !== undefined) throw toCliError(failure)

@@ -16,12 +16,8 @@ const LOCK_TTL_SECONDS = 10
 
 /** Runs the exporter until a signal arrives. @throws {CliError} as {@link exportServices} does. */
 export async function exportCommand(context: CliContext, flags: ExportFlags): Promise<void> {
-  const client = createLoggingClient(context)
-  try {
-    await exportServices(client, flags, createShutdownSignal())
-  } finally {
-    client.close()
-  }
+  await using client = createLoggingClient(context)
+  await exportServices(client, flags, createShutdownSignal())
 }
 
 /**

@@ -83,11 +83,7 @@ export class Checksums {
   apply(batch: readonly DatabaseWrite[]): Checksums {
     const changed = new Map<string, RecordSums>()
     for (const { table, key, value } of batch) {
-      let sums = changed.get(table)
-      if (sums === undefined) {
-        sums = this.#getTable(table).fork()
-        changed.set(table, sums)
-      }
+      const sums = changed.getOrInsertComputed(table, () => this.#getTable(table).fork())
       if (value === undefined) sums.delete(key)
       else sums.set(key, sumRecord(key, value), value.length)
     }

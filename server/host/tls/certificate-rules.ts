@@ -113,7 +113,6 @@ function findRevoked(
   socket: TLSSocket,
   list: RevocationList,
 ): string | undefined {
-  const id = ids.get(certificate) ?? toCertificateId(certificate.leaf)
-  ids.set(certificate, id)
+  const id = ids.getOrInsertComputed(certificate, ({ leaf }) => toCertificateId(leaf))
   return list.revokes(id) ? id.serial : findRevokedIssuer(socket, list.serials)
 }

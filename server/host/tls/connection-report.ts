@@ -14,7 +14,7 @@ const rulesByMember = new WeakMap<object, Map<TlsSide, CertificateRules>>()
 
 /** Adds one side of a member to the reports. @param member its {@link MemberConfig}. */
 export function trackRules(member: object, side: TlsSide, rules: CertificateRules): void {
-  rulesByMember.set(member, (rulesByMember.get(member) ?? new Map()).set(side, rules))
+  rulesByMember.getOrInsert(member, new Map()).set(side, rules)
 }
 
 /** Returns the revocation lists in effect. No connection that they revoke is open any more. */

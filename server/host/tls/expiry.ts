@@ -36,7 +36,7 @@ export function trackCertificates(
   use: CertificateUse,
   getCurrent: () => CertificateTexts,
 ): void {
-  inUse.set(member, (inUse.get(member) ?? new Map()).set(use, getCurrent))
+  inUse.getOrInsert(member, new Map()).set(use, getCurrent)
 }
 
 /** Lists the certificates that a member uses now. The kind of an authority ends with `-ca`. */

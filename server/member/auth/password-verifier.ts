@@ -90,8 +90,9 @@ export class PasswordVerifier {
   ): Promise<boolean> {
     if (signal.aborted) return false
     if (this.#waitingCount >= PASSWORDS_WAITING_MAX) throw etcdErrors.requestTooManyRequests.error()
-    const verification = this.#verifications.get(login) ?? this.#start(password, hash)
-    this.#verifications.set(login, verification)
+    const verification = this.#verifications.getOrInsertComputed(login, () =>
+      this.#start(password, hash),
+    )
     const leave = () => {
       signal.removeEventListener('abort', leave)
       if (--verification.loginCount > 0) return

@@ -107,7 +107,7 @@ export class Accounts {
       this.#getAccount([user])
       for (const { from, to } of auth.permissionsOf(name).write.intervals)
         for (const key of to === undefined ? [from] : [from, to])
-          if (!edges.get(key)?.push(user)) edges.set(key, [user])
+          edges.getOrInsert(key, []).push(user)
     }
     const writers = new Set<LimitedUser>()
     const keys = [...edges.keys()].sort()
@@ -146,8 +146,9 @@ export class Accounts {
   #getAccount(users: LimitedUser[]): Account {
     users.sort((a, b) => (a.name < b.name ? -1 : 1))
     const id = JSON.stringify(users.map(({ name }) => name))
-    const account = this.#byUsers.get(id) ?? new Account(this.#machine.store, new Set(users))
-    this.#byUsers.set(id, account)
-    return account
+    return this.#byUsers.getOrInsertComputed(
+      id,
+      () => new Account(this.#machine.store, new Set(users)),
+    )
   }
 }

@@ -127,8 +127,7 @@ export class ClientMemory {
     const { bytesMax } = this.#heap
     this.#usableBytes = Math.max(USABLE_SHARE * bytesMax - IDLE_BYTES, bytesMax / 4)
     this.#warning = new RepeatedWarning(log, 'refused the client that holds the most memory')
-    this.clients = clientsByHeap.get(this.#heap) ?? new Holder(undefined)
-    clientsByHeap.set(this.#heap, this.clients)
+    this.clients = clientsByHeap.getOrInsertComputed(this.#heap, () => new Holder(undefined))
     this.measure()
   }
 

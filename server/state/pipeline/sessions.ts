@@ -171,8 +171,7 @@ export class Sessions {
    */
   observe(id: bigint, observer: SessionObserver): () => void {
     if (!this.#lessor.has(id)) throw new Error(`Cannot observe session ${id}: it does not exist`)
-    const observers = this.#observers.get(id) ?? new Set()
-    this.#observers.set(id, observers)
+    const observers = this.#observers.getOrInsertComputed(id, () => new Set())
     observers.add(observer)
     if (this.#openBatch?.session.id === id) this.#openBatch.observers = observers
     return () => {

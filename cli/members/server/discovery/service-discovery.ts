@@ -37,23 +37,19 @@ export async function discoverInService(
     throw new ConfigError(
       'discovery URL should not be set when joining existing initial cluster: use --initial-cluster',
     )
-  const client = createClient(options)
-  try {
-    for (;;) {
-      try {
-        return await register(client, member, token)
-      } catch (cause) {
-        if (cause instanceof ConfigError || !(cause instanceof ConclaveError)) throw cause
-        if (!cause.transient && cause.code !== 'outcome-unknown' && cause.code !== 'compacted')
-          throw new ConfigError(`--discovery-endpoints: ${cause.message}`, { cause })
-        member.log.warn('the discovery service is not available, retrying', {
-          error: cause.message,
-        })
-        await sleep(nodeClock, RETRY_MS)
-      }
+  await using client = createClient(options)
+  for (;;) {
+    try {
+      return await register(client, member, token)
+    } catch (cause) {
+      if (cause instanceof ConfigError || !(cause instanceof ConclaveError)) throw cause
+      if (!cause.transient && cause.code !== 'outcome-unknown' && cause.code !== 'compacted')
+        throw new ConfigError(`--discovery-endpoints: ${cause.message}`, { cause })
+      member.log.warn('the discovery service is not available, retrying', {
+        error: cause.message,
+      })
+      await sleep(nodeClock, RETRY_MS)
     }
-  } finally {
-    await client.close()
   }
 }
 

@@ -35,8 +35,6 @@ export class MethodBacklogs {
 
   /** Returns the backlog of a call's method, and creates it if necessary. */
   open(headers: RequestHeaders): ResponseBacklog {
-    const backlog = this.find(headers) ?? new ResponseBacklog(this.#meter)
-    this.#backlogs.set(headers.route, backlog)
-    return backlog
+    return this.#backlogs.getOrInsertComputed(headers.route, () => new ResponseBacklog(this.#meter))
   }
 }
