@@ -95,9 +95,9 @@ hash traefik docker-compose kubectl actionlint 2>/dev/null ||
   start Kubernetes KUBERNETES_DIR="$tools/kubernetes" install_conda kubernetes \
     kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4
 
-# Tests build the released commits.
+# Tests build the last release.
 if [ "$(git rev-parse --is-shallow-repository)" = true ]; then
-  start 'the released commits' git fetch --quiet --unshallow
+  start 'the released commit' git fetch --quiet --unshallow
 fi
 
 start dependencies npm ci --no-progress

@@ -12,10 +12,10 @@ import {
   type ServerProgram,
 } from '../support/processes/process-cluster.js'
 import { conclave, runQuickly } from '../support/tools/own-command.js'
-import { buildRelease, LAST_RELEASE, type Release, sampleReleases } from './released-build.js'
+import { buildRelease, LAST_RELEASE } from './released-build.js'
 
-/** The version of a member, a service or a command. Services need 0.3 or later. */
-export type Version = Release | 'today'
+/** The version of a member, a service or a command. */
+export type Version = typeof LAST_RELEASE | 'today'
 
 /** A deploy from the last release, and one back to it, as rows of `test.each`. */
 export const DEPLOYS: [from: Version, to: Version][] = [
@@ -23,20 +23,14 @@ export const DEPLOYS: [from: Version, to: Version][] = [
   ['today', LAST_RELEASE],
 ]
 
-/** Returns the ways of stored data: from each of {@link sampleReleases}, and back to the last one. */
-export function listBothWays(oldest: Release): [from: Version, to: Version][] {
-  const upgrades = sampleReleases(oldest).map((release): [Version, Version] => [release, 'today'])
-  return [...upgrades, ['today', LAST_RELEASE]]
-}
-
 /** Returns the program that runs a member. */
 export async function getServer(version: Version): Promise<ServerProgram> {
-  return version === 'today' ? OUR_COMMAND : (await buildRelease(version)).server
+  return version === 'today' ? OUR_COMMAND : (await buildRelease()).server
 }
 
 /** Imports `conclave/recipes`. The type is today's: use only what the version had. */
 export async function importRecipes(version: Version): Promise<typeof recipes> {
-  return version === 'today' ? recipes : (await buildRelease(version)).importRecipes()
+  return version === 'today' ? recipes : (await buildRelease()).importRecipes()
 }
 
 /** Starts a cluster of one member. */
@@ -69,7 +63,7 @@ export async function startService(
 
 /** Runs the `conclave` command, and expects it to succeed. */
 export async function runConclave(version: Version, ...args: string[]): Promise<void> {
-  const command = version === 'today' ? conclave : (await buildRelease(version)).command
+  const command = version === 'today' ? conclave : (await buildRelease()).command
   const { code, stderr } = await runQuickly(command, [
     `--command-timeout=${PATIENT_MS}ms`,
     `--dial-timeout=${PATIENT_MS}ms`,

@@ -6,13 +6,13 @@ import * as today from '../../../recipes/index.js'
 import { etcdServer, ProcessCluster } from '../../support/processes/process-cluster.js'
 import { describeWithTools } from '../../support/skip.js'
 import { findEtcd } from '../../support/tools/find-tool.js'
-import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
+import { buildRelease, describeReleased } from '../released-build.js'
 
 const ROUNDS = 30
 const RATE = { limit: 1, intervalMs: 36_000_000, burst: 150 }
 
 async function share(cluster: ProcessCluster): Promise<void> {
-  const build = await buildRelease(LAST_RELEASE)
+  const build = await buildRelease()
   const [oldApi, released] = [await build.importClient(), await build.importRecipes()]
   const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 }
   const fleet = Array.from({ length: 8 }, (_, i): [typeof today, Client] =>
@@ -52,7 +52,7 @@ async function share(cluster: ProcessCluster): Promise<void> {
 
 describeReleased('no permit is granted twice, and no addition is lost or doubled', () => {
   test('on a cluster with a member of the last release', async () => {
-    const { server } = await buildRelease(LAST_RELEASE)
+    const { server } = await buildRelease()
     const cluster = await ProcessCluster.start(3)
     await cluster.members[0]!.end('SIGTERM')
     cluster.members[0]!.start({ server })

@@ -6,13 +6,13 @@ import { silentLog } from '../../../client/host/log.js'
 import { Coordinator } from '../../../recipes/index.js'
 import { cleanups } from '../../support/cleanups.js'
 import { OUR_COMMAND, ProcessCluster, waitFor } from '../../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
+import { buildRelease, describeReleased } from '../released-build.js'
 
 /** Has the characters that keys escape. */
 const NAME = ['a/b,c@%', 7]
 
 async function open(version: string, { endpoints }: ProcessCluster, service = 'orders') {
-  const released = await (await buildRelease(LAST_RELEASE)).importRecipes()
+  const released = await (await buildRelease()).importRecipes()
   const Class = version === 'old' ? released.Coordinator : Coordinator
   const clientOptions = { log: silentLog, timeoutMs: 30_000 }
   const app = new Class({ service, instance: version, endpoints, clientOptions })
@@ -28,7 +28,7 @@ describeReleased('a released Coordinator and this one', () => {
   ])('on the %s server, with the %s Coordinator taking over', (from, to) => {
     let cluster: ProcessCluster
     beforeAll(async () => {
-      const server = from === 'old' ? (await buildRelease(LAST_RELEASE)).server : OUR_COMMAND
+      const server = from === 'old' ? (await buildRelease()).server : OUR_COMMAND
       cluster = await ProcessCluster.start(1, { server, flags: ['--storage=memory'] })
     })
     afterAll(() => cluster?.stop())

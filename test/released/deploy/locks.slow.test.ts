@@ -6,13 +6,13 @@ import * as today from '../../../recipes/index.js'
 import { etcdServer, ProcessCluster } from '../../support/processes/process-cluster.js'
 import { describeWithTools } from '../../support/skip.js'
 import { findEtcd } from '../../support/tools/find-tool.js'
-import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
+import { buildRelease, describeReleased } from '../released-build.js'
 
 const ROUNDS = 5
 const LIMIT = 4
 
 async function share(cluster: ProcessCluster): Promise<void> {
-  const build = await buildRelease(LAST_RELEASE)
+  const build = await buildRelease()
   const [oldApi, released] = [await build.importClient(), await build.importRecipes()]
   const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 }
   const fleet = Array.from({ length: 9 }, (_, i): [typeof today, Client] =>

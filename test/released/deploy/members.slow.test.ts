@@ -10,7 +10,7 @@ import {
   type ServerProgram,
   waitFor,
 } from '../../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
+import { buildRelease, describeReleased } from '../released-build.js'
 
 jest.setTimeout(240_000)
 
@@ -24,7 +24,7 @@ describeReleased('a released version and this one', () => {
   let load: CheckedLoad | undefined
 
   beforeAll(async () => {
-    released = (await buildRelease(LAST_RELEASE)).server
+    released = (await buildRelease()).server
   })
   afterEach(async () => {
     client?.close()

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { connect } from '../../../client/index.js'
 import { Semaphore } from '../../../recipes/index.js'
 import { ProcessCluster } from '../../support/processes/process-cluster.js'
-import { buildRelease, describeReleased, LAST_RELEASE } from '../released-build.js'
+import { buildRelease, describeReleased } from '../released-build.js'
 
 describeReleased('a semaphore with a new limit', () => {
   let cluster: ProcessCluster
@@ -15,7 +15,7 @@ describeReleased('a semaphore with a new limit', () => {
   afterAll(() => cluster?.stop())
 
   test('works beside the last release', async () => {
-    const build = await buildRelease(LAST_RELEASE)
+    const build = await buildRelease()
     const { endpoints } = cluster
     const oldClient = (await build.importClient()).connect({ endpoints })
     const newClient = connect({ endpoints })

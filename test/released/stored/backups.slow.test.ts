@@ -1,18 +1,12 @@
 /** A released version and this one open each other's data directories, and restore each other's backups. */
 
 import { rm } from 'node:fs/promises'
-import { describe, expect, test } from '@jest/globals'
+import { expect, test } from '@jest/globals'
 import type { ProcessCluster } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import { type StoredKey, storedKeys } from '../stored-keys.js'
-import {
-  getServer,
-  listBothWays,
-  runConclave,
-  startMember,
-  startService,
-  type Version,
-} from '../versions.js'
+import { runConclave, startService, type Version } from '../versions.js'
+import { listBothWays, loadMember, type StoredMember } from './stored-data.js'
+import { type StoredKey, storedKeys } from './stored-keys.js'
 
 /** Stores data with the features of 0.3, and returns all keys. None expires during a test. */
 async function write(version: Version, cluster: ProcessCluster): Promise<StoredKey[]> {
@@ -30,12 +24,10 @@ async function write(version: Version, cluster: ProcessCluster): Promise<StoredK
 /** Starts the stopped member, and checks what {@link write} has stored. */
 async function expectData(
   version: Version,
-  cluster: ProcessCluster,
+  member: StoredMember,
   written: StoredKey[],
 ): Promise<void> {
-  cluster.members[0]!.start({ server: await getServer(version) })
-  await cluster.leader(true)
-  const app = await startService(version, cluster)
+  const app = await startService(version, await member.open(version))
   expect(await storedKeys(app.client)).toEqual(written)
   const { lease } = (await app.client.kv.get('expiring'))!
   expect((await app.client.lease.timeToLive(lease))?.ttlSeconds).toBeGreaterThanOrEqual(3_600)
@@ -45,32 +37,46 @@ async function expectData(
   let count = 0
   queue.consume(() => ++count)
   expect([await queue.result('a'), await queue.result('b')]).toEqual([2, 1])
+  await app.close()
+  await member.end()
 }
 
 describeReleased('keys, leases, queues and results of once', () => {
-  describe.each(listBothWays('0.3'))('pass from %s to %s', (from, to) => {
-    test('in the data directory of a member that was killed', async () => {
-      const cluster = await startMember(from)
-      const written = await write(from, cluster)
-      await cluster.members[0]!.end('SIGKILL')
-      await expectData(to, cluster, written)
-    })
+  test.each(listBothWays('0.3'))(
+    'pass from %s to %s after a kill, and in a backup',
+    async (from, to) => {
+      const { member, directory, written } = await loadMember(
+        from,
+        'backup',
+        async (version, cluster, at) => {
+          const keys = await write(version, cluster)
+          await runConclave(
+            version,
+            'snapshot',
+            'save',
+            `${at}/backup.db`,
+            `--endpoints=${cluster.endpoints}`,
+          )
+          return keys
+        },
+      )
+      await expectData(to, member, written)
 
-    test('in a backup', async () => {
-      const cluster = await startMember(from)
-      const written = await write(from, cluster)
-      const { name, dataDir, endpoint, peerUrl } = cluster.members[0]!
-      const backup = `${dataDir}.db`
-      await runConclave(from, 'snapshot', 'save', backup, `--endpoints=${endpoint}`)
-      await cluster.members[0]!.end('SIGKILL')
+      const { name, dataDir, peerUrl } = member
       await rm(dataDir, { recursive: true })
       await runConclave(
         to,
-        ...['snapshot', 'restore', backup, '--ran-until=now', `--data-dir=${dataDir}`],
+        ...[
+          'snapshot',
+          'restore',
+          `${directory}/backup.db`,
+          '--ran-until=now',
+          `--data-dir=${dataDir}`,
+        ],
         ...[`--name=${name}`, `--initial-cluster=${name}=${peerUrl}`],
         `--initial-advertise-peer-urls=${peerUrl}`,
       )
-      await expectData(to, cluster, written)
-    })
-  })
+      await expectData(to, member, written)
+    },
+  )
 })

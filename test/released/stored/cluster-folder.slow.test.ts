@@ -3,16 +3,18 @@
 import { expect, test } from '@jest/globals'
 import { cleanups } from '../../support/cleanups.js'
 import { connectPatiently } from '../../support/client/patient.js'
-import { FolderCluster } from '../folder-cluster.js'
-import { describeReleased, sampleReleases } from '../released-build.js'
+import { describeReleased, LAST_RELEASE } from '../released-build.js'
 import type { Version } from '../versions.js'
+import { FolderCluster } from './folder-cluster.js'
+import { LONGEST_DAYS, sampleReleases } from './stored-data.js'
 
 describeReleased('the folder of a released cluster', () => {
   test.each(sampleReleases('0.3'))(
     '%s: serves through an upgrade, a renewal and new permissions',
     async (old) => {
-      const cluster = await FolderCluster.start(old)
-      await cluster.run(old, 'credentials', 'orders', '--queue=mails')
+      const { cluster } = await FolderCluster.load(old, 'credentials', (version, first) =>
+        first.run(version, 'credentials', 'orders', '--queue=mails', LONGEST_DAYS),
+      )
       const expectAccess = async (version: Version, queueName: string) => {
         const app = await cluster.startService(version)
         const queue = app.queue<number>(queueName)
@@ -30,7 +32,7 @@ describeReleased('the folder of a released cluster', () => {
       await expectAccess('today', 'mails')
       await cluster.run('today', 'credentials', 'orders', '--queue=invoices')
       await cluster.run('today', 'credentials', 'billing', '--read=prices/')
-      await expectAccess(old, 'invoices')
+      await expectAccess(LAST_RELEASE, 'invoices')
 
       const owners = ['authority', 'admin', 'members/localhost', 'credentials/orders']
       const readCertificates = () => owners.map((owner) => cluster.folder.read(`${owner}/cert.pem`))
@@ -39,7 +41,7 @@ describeReleased('the folder of a released cluster', () => {
       expect(readCertificates().filter((cert) => before.includes(cert))).toEqual([])
       // The wait for the leader still uses the certificates that the old version has issued.
       await cluster.restart('today')
-      await expectAccess(old, 'mails')
+      await expectAccess(LAST_RELEASE, 'mails')
       await expectAccess('today', 'invoices')
       const billing = connectPatiently({
         endpoints: cluster.member.endpoint,
@@ -49,7 +51,7 @@ describeReleased('the folder of a released cluster', () => {
       expect(await billing.kv.get('prices/1')).toBeNull()
 
       await cluster.run('today', 'credentials', 'orders', '--revoke', '--queue=mails')
-      const app = await cluster.startService(old)
+      const app = await cluster.startService(LAST_RELEASE)
       await expect(app.queue('mails').enqueue(1)).rejects.toMatchObject({
         code: 'permission-denied',
       })

@@ -9,7 +9,7 @@ import type { Client } from '../../../client/index.js'
 import { Config, Counter, Cron, Queue, Sequence, Topic } from '../../../recipes/index.js'
 import { type Server, startServer } from '../../../server/index.js'
 import { connectPatiently } from '../../support/client/patient.js'
-import { storedKeys } from '../stored-keys.js'
+import { storedKeys } from './stored-keys.js'
 
 let directory: string
 let server: Server

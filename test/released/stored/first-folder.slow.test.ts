@@ -2,32 +2,25 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from '@jest/globals'
-import { createFolderPath } from '../../support/cluster-folder.js'
+import { describe, expect, test } from '@jest/globals'
 import { STAND_IN_TOOLS } from '../../support/deploy/stand-in-cluster.js'
 import { createMachines } from '../../support/deploy/stand-in-machines.js'
+import { sampleCases } from '../../support/depth.js'
 import { describeWithTools } from '../../support/skip.js'
 import { run } from '../../support/tools/command-run.js'
 import { runInProcess } from '../../support/tools/own-command.js'
-import { describeReleased } from '../released-build.js'
-import { runConclave } from '../versions.js'
+import { loadFolder } from './stored-data.js'
 
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8')
 const update = async (folder: string) =>
   (await runInProcess(['init', '--update', `--dir=${folder}`])).stdout
 
-async function initReleased(platform: string): Promise<string> {
-  const folder = createFolderPath()
-  await runConclave('0.3', 'init', '--hosts=a,b,c', `--for=${platform}`, `--dir=${folder}`)
-  return folder
-}
-
-describeReleased('the scripts of 0.3', () => {
+describe('the scripts of 0.3', () => {
   describeWithTools(STAND_IN_TOOLS, 'on machines', () => {
-    test.each(['systemd', 'compose'])(
+    test.each(sampleCases(['systemd', 'compose'], 1))(
       'work under %s, and are updated without losing an edit',
       async (platform) => {
-        const folder = await initReleased(platform)
+        const folder = await loadFolder('0.3', platform)
         const cluster = await createMachines(folder)
         const edited = [
           'platform.sh',
@@ -64,12 +57,12 @@ describeReleased('the scripts of 0.3', () => {
   })
 })
 
-describeReleased('users are isolated only on request', () => {
+describe('users are isolated only on request', () => {
   test.each([
     ['systemd', 'c'],
     ['kubernetes', 'all'],
   ])('on %s', async (platform, member) => {
-    const folder = await initReleased(platform)
+    const folder = await loadFolder('0.3', platform)
     const readSettings = () => read(folder, 'members', member, 'conclave.env')
     await update(folder)
     const before = readSettings()

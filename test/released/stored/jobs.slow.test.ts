@@ -1,23 +1,13 @@
 /** The jobs that a release has stored mean the same to this version, and after a rollback. */
 
-import { describe, expect, test } from '@jest/globals'
+import { describe, expect, jest, test } from '@jest/globals'
 import { waitForAbort } from '../../../recipes/core/retry/abort.js'
 import type { Coordinator, Cron, JobHandler, JobOptions } from '../../../recipes/index.js'
-import { cleanups } from '../../support/cleanups.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { describeReleased } from '../released-build.js'
-import {
-  getServer,
-  importRecipes,
-  listBothWays,
-  startMember,
-  startService,
-  type Version,
-} from '../versions.js'
+import { importRecipes, startService, type Version } from '../versions.js'
 import { listJobs } from './listed-jobs.js'
-
-const HOUR_MS = 3_600_000
-const LEAP_DAY = '0 3 29 2 *'
+import { FAR_MS, FAR_SCHEDULE, listBothWays, loadMember } from './stored-data.js'
 
 const waitForRuns = (cron: Cron, job: string, count: number) =>
   waitFor(`${count} runs of ${job}`, async () => (await cron.history(job)).length >= count)
@@ -33,12 +23,12 @@ describeReleased('the jobs of a service', () => {
         done: [({ log }) => log('sent'), { timeZone: 'Europe/Berlin', data: { a: [1] } }],
         failed: [fail, { attemptsMax: 2, backoffMinMs: 1, pauseOnFailure: true }],
         slow: [({ signal }) => waitFor('the limit', () => signal.aborted), { handlerTimeoutMs: 1 }],
-        retrying: [fail, { attemptsMax: 2, backoffMinMs: HOUR_MS }],
+        retrying: [fail, { attemptsMax: 2, backoffMinMs: FAR_MS, backoffMaxMs: FAR_MS }],
       }
       const names = Object.keys(jobs)
       const declare = async (app: Coordinator) => {
         const calls = Object.entries(jobs).map(([name, [handler, options]]) =>
-          app.schedule(name, LEAP_DAY, handler, { catchUp: 'one', ...options }),
+          app.schedule(name, FAR_SCHEDULE, handler, { catchUp: 'one', ...options }),
         )
         return (await Promise.all(calls))[0]!
       }
@@ -46,21 +36,24 @@ describeReleased('the jobs of a service', () => {
         jobs: (await listJobs(cron)).map(({ nodes: _, ...job }) => job),
         runs: await Promise.all(names.map((name) => cron.history(name))),
       })
-      const cluster = await startMember(from, '--storage=memory')
-      const [first, second] = [await startService(from, cluster), await startService(to, cluster)]
-      const old = await declare(first)
-      for (const name of names) await old.trigger(name)
-      for (const name of ['done', 'failed', 'slow']) await waitForRuns(old, name, 1)
-      await waitFor('the retry', async () => (await old.jobs()).some(({ waiting }) => waiting > 0))
-      await old.pause({ job: 'done', note: 'audit' })
-      await old.close()
-      const written = await read(old)
+      const { member, written } = await loadMember(from, 'jobs', async (version, cluster) => {
+        const old = await declare(await startService(version, cluster))
+        for (const name of names) await old.trigger(name)
+        for (const name of ['done', 'failed', 'slow']) await waitForRuns(old, name, 1)
+        await waitFor('the retry', async () =>
+          (await old.jobs()).some(({ waiting }) => waiting > 0),
+        )
+        await old.pause({ job: 'done', note: 'audit' })
+        await old.close()
+        return read(old)
+      })
       expect(written.jobs).toMatchObject([
         { paused: { note: 'audit' } },
         { paused: { paused: true } },
         { waiting: 1 },
         { paused: undefined },
       ])
+      const second = await startService(to, await member.open(to))
       const current = await declare(second)
       expect(await read(current)).toMatchObject(written)
       const inspector = await inspect(to, second)
@@ -76,21 +69,21 @@ describeReleased('the jobs of a service', () => {
     ['0.6', ['again']],
     ['0.7', ['again', 'kept']],
   ] as const)('of %s keep their policy for late ticks until a new put', async (from, expected) => {
-    const cluster = await startMember('today')
-    const open = async (version: Version) => {
+    const names = ['kept', 'again']
+    const { member } = await loadMember(from, 'late-ticks', async (version, cluster) => {
       const { client } = await startService(version, cluster)
-      const cron = new (await importRecipes(version)).Cron(client, 'late')
-      cleanups.push(() => cron.close())
-      return { cron, kv: client.kv }
-    }
-    const [{ cron: writer, kv }, { cron: node }] = [await open(from), await open('today')]
+      await using writer = new (await importRecipes(version)).Cron(client, 'late')
+      for (const name of names) await writer.put({ name, schedule: FAR_SCHEDULE, handler: 'work' })
+    })
+    const { client } = await startService('today', await member.open('today'))
+    await using node = new (await importRecipes('today')).Cron(client, 'late')
     const ran: string[] = []
     const schedule = `@at ${new Date(Date.now() - 300_000).toISOString()}`
-    for (const name of ['kept', 'again']) {
-      await writer.put({ name, schedule, handler: 'work' })
+    for (const name of names) {
       // As if the job had been put before five minutes of downtime.
       const key = `cron/late/jobs/${name}`
-      await kv.put(key, JSON.stringify({ ...(await kv.get(key))!.json<object>(), sinceMs: 1 }))
+      const job = (await client.kv.get(key))!.json<object>()
+      await client.kv.put(key, JSON.stringify({ ...job, schedule, sinceMs: 1 }))
     }
     await node.put({ name: 'again', schedule, handler: 'work' })
     for (const { job } of await node.jobs()) await node.put(job)
@@ -103,8 +96,7 @@ describeReleased('the jobs of a service', () => {
 
   describe.each(listBothWays('0.5'))('of %s, on %s', (from, to) => {
     test('keep skipped ticks, a first run and the end of a pause in a data directory', async () => {
-      const cluster = await startMember(from)
-      const read = async (version: typeof from) => {
+      const read = async (version: Version, cluster: { endpoints: string[] }) => {
         const app = await startService(version, cluster)
         const inspector = await inspect(version, app)
         const { pausedUntilMs } = await inspector.queue('mails')
@@ -115,32 +107,44 @@ describeReleased('the jobs of a service', () => {
       }
       let firstRuns = 0
       const declare = (app: Coordinator) =>
-        app.schedule('index', LEAP_DAY, ({ data }) => data ?? firstRuns++, { firstRun: 'now' })
-      const first = await startService(from, cluster)
-      const inspector = await inspect(from, first)
-      await first.queue('mails').pause({ durationMs: HOUR_MS })
-      const cron = await declare(first)
-      await first.schedule('slow', '@every 100ms', ({ signal }) => waitForAbort(signal), {
-        catchUp: 'skip',
-      })
-      await waitFor('a skipped tick', async () => (await inspector.runs('slow')).dropped.length > 0)
-      await waitFor('the first run', async () => (await cron.history('index')).length > 0)
-      await cron.pause({ job: 'slow' })
-      await cron.cancel('slow')
-      await first.close()
-      const written = await read(from)
-      expect(written.pausedUntilMs).toEqual(expect.any(Number))
+        app.schedule('index', FAR_SCHEDULE, ({ data }) => data ?? firstRuns++, { firstRun: 'now' })
+      const { member, written } = await loadMember(
+        from,
+        'skipped-ticks',
+        async (version, cluster) => {
+          const first = await startService(version, cluster)
+          const inspector = await inspect(version, first)
+          // A pause takes at most a year, so the clock is ahead.
+          const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() + FAR_MS)
+          await first
+            .queue('mails')
+            .pause({ durationMs: 3_600_000 })
+            .finally(() => now.mockRestore())
+          const cron = await declare(first)
+          await first.schedule('slow', '@every 100ms', ({ signal }) => waitForAbort(signal), {
+            catchUp: 'skip',
+          })
+          await waitFor(
+            'a skipped tick',
+            async () => (await inspector.runs('slow')).dropped.length > 0,
+          )
+          await waitFor('the first run', async () => (await cron.history('index')).length > 0)
+          await cron.pause({ job: 'slow' })
+          await cron.cancel('slow')
+          await first.close()
+          expect(firstRuns--).toBe(1)
+          return read(version, cluster)
+        },
+      )
+      expect(written.pausedUntilMs).toBeGreaterThan(Date.now() + 3_600_000)
       expect(written.skipped).not.toEqual([])
 
-      await cluster.members[0]!.end('SIGKILL')
-      cluster.members[0]!.start({ server: await getServer(to) })
-      await cluster.leader(true)
-      expect(await read(to)).toEqual(written)
+      expect(await read(to, await member.open(to))).toEqual(written)
       // A second first run would start before the triggered one.
-      const next = await declare(await startService(to, cluster))
+      const next = await declare(await startService(to, member))
       await next.trigger('index', { data: 'triggered' })
       await waitFor('the next run', async () => (await next.history('index')).length > 1)
-      expect(firstRuns).toBe(1)
+      expect(firstRuns).toBe(0)
     })
   })
 })

@@ -2,20 +2,15 @@
 
 import { expect, test } from '@jest/globals'
 import { Latch } from '../../../recipes/index.js'
-import { describeReleased } from '../released-build.js'
-import { importRecipes, startMember, startService } from '../versions.js'
+import { startService } from '../versions.js'
+import { loadMember } from './stored-data.js'
 
-describeReleased('a latch', () => {
-  test('that 0.6 has begun opens with the remaining id', async () => {
-    const cluster = await startMember('today')
-    const { client } = await startService('0.6', cluster)
-    const old = new (await importRecipes('0.6')).Latch(client, 'imports', 3)
-    await old.countDown()
-    await old.countDown({ id: 'customers' })
-
-    const latch = new Latch((await startService('today', cluster)).client, 'imports', 3)
-    expect(await latch.countDown({ id: 'customers' })).toBe(1)
-    expect(await latch.countDown({ id: 'orders' })).toBe(0)
-    await old.wait()
-  }, 120_000)
+test('a latch that 0.6 has begun opens with the remaining id', async () => {
+  // Of three callers, one without an id and 'customers' have counted down.
+  const { member } = await loadMember('0.6', 'latch')
+  const { client } = await startService('today', await member.open('today'))
+  const latch = new Latch(client, 'imports', 3)
+  expect(await latch.countDown({ id: 'customers' })).toBe(1)
+  expect(await latch.countDown({ id: 'orders' })).toBe(0)
+  await latch.wait()
 })

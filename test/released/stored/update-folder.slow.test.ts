@@ -1,11 +1,11 @@
-/** `conclave init --update` with folders that 0.4 or a later release wrote, and on Kubernetes 0.3. */
+/** `conclave init --update` with folders that 0.4 or a later release wrote. */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { parse } from 'yaml'
 import { cleanups } from '../../support/cleanups.js'
-import { createFolderPath, initCluster } from '../../support/cluster-folder.js'
+import { initCluster } from '../../support/cluster-folder.js'
 import { KUBERNETES_TOOLS, KubernetesCluster } from '../../support/deploy/kubernetes-cluster.js'
 import { KubernetesOperator } from '../../support/deploy/kubernetes-operator.js'
 import { STAND_IN_TOOLS } from '../../support/deploy/stand-in-cluster.js'
@@ -13,14 +13,8 @@ import { createMachines } from '../../support/deploy/stand-in-machines.js'
 import { IS_FULL } from '../../support/depth.js'
 import { describeWithTools } from '../../support/skip.js'
 import { runInProcess } from '../../support/tools/own-command.js'
-import { buildRelease, describeReleased, type Release, sampleReleases } from '../released-build.js'
-import { runConclave } from '../versions.js'
-
-async function initReleased(release: Release, platform: string): Promise<string> {
-  const folder = createFolderPath()
-  await runConclave(release, 'init', '--hosts=a,b,c', `--for=${platform}`, `--dir=${folder}`)
-  return folder
-}
+import { buildRelease, describeReleased } from '../released-build.js'
+import { loadFolder, sampleReleases } from './stored-data.js'
 
 const update = async (folder: string) =>
   (await runInProcess(['init', '--update', `--dir=${folder}`])).stdout
@@ -32,7 +26,7 @@ describeReleased('a folder', () => {
       ['compose', 'a'],
       ['kubernetes', 'all'],
     ])('for %s keeps its settings, and no script counts as edited', async (platform, member) => {
-      const folder = await initReleased(release, platform)
+      const folder = await loadFolder(release, platform)
       const readSettings = () =>
         readFileSync(join(folder, 'members', member, 'conclave.env'), 'utf8')
       const before = readSettings()
@@ -42,7 +36,7 @@ describeReleased('a folder', () => {
     })
 
     test('for kubernetes gets the manifests of a new folder', async () => {
-      const folder = await initReleased(release, 'kubernetes')
+      const folder = await loadFolder(release, 'kubernetes')
       await update(folder)
       const fresh = await initCluster('--hosts=a,b,c', '--for=kubernetes')
       const read = (path: string) => (name: string) =>
@@ -63,7 +57,7 @@ describeReleased('a folder', () => {
       ['behavior: merge', 'behavior: replace'],
       ['\npatches:', '\n  - { name: own, literals: [a=b] }\npatches:'],
     ])('for kubernetes keeps an edit of %j in its kustomization', async (before, after) => {
-      const folder = await initReleased(release, 'kubernetes')
+      const folder = await loadFolder(release, 'kubernetes')
       const path = join(folder, 'kustomization.yaml')
       const edited = readFileSync(path, 'utf8').replace(before, after)
       writeFileSync(path, edited)
@@ -73,7 +67,7 @@ describeReleased('a folder', () => {
 
     describeWithTools(STAND_IN_TOOLS, 'on machines', () => {
       test('deploys before and after the update, and keeps the data', async () => {
-        const folder = await initReleased(release, 'systemd')
+        const folder = await loadFolder(release, 'systemd')
         const cluster = await createMachines(folder)
         await cluster.mustDeploy()
         await cluster.write('old')
@@ -92,29 +86,23 @@ describeReleased('a folder', () => {
     })
     afterAll(() => cluster?.stop())
 
-    test.each(sampleReleases('0.3'))(
-      'of %s deploys before and after the update, and keeps the data',
-      async (release) => {
-        const operator = new KubernetesOperator(cluster)
-        cleanups.push(() => operator.remove())
-        const { program, first } = (await buildRelease(release)).command
-        const bin = join(operator.directory, 'bin')
-        mkdirSync(bin)
-        writeFileSync(join(bin, 'conclave'), `#!/bin/sh\nexec '${program}' '${first}' "$@"`, {
-          mode: 0o755,
-        })
-        await operator.init('n1', 'bin/conclave')
-        await operator.run(`PATH='${bin}':"$PATH" sh conclave-cluster/deploy.sh`)
-        await operator.write('old')
-        expect(await update(operator.folder.dir)).not.toMatch(/edited/)
-        await operator.deploy()
-        expect(await operator.read()).toEqual(['old'])
-        const variable = await operator.kubectl(
-          'exec conclave-0 -- printenv ETCD_IDLE_AFTER_REMOVAL',
-        )
-        expect(variable).toBe('true\n')
-      },
-      600_000,
-    )
+    test('of the last release deploys before and after the update, and keeps the data', async () => {
+      const operator = new KubernetesOperator(cluster)
+      cleanups.push(() => operator.remove())
+      const { program, first } = (await buildRelease()).command
+      const bin = join(operator.directory, 'bin')
+      mkdirSync(bin)
+      writeFileSync(join(bin, 'conclave'), `#!/bin/sh\nexec '${program}' '${first}' "$@"`, {
+        mode: 0o755,
+      })
+      await operator.init('n1', 'bin/conclave')
+      await operator.run(`PATH='${bin}':"$PATH" sh conclave-cluster/deploy.sh`)
+      await operator.write('old')
+      expect(await update(operator.folder.dir)).not.toMatch(/edited/)
+      await operator.deploy()
+      expect(await operator.read()).toEqual(['old'])
+      const variable = await operator.kubectl('exec conclave-0 -- printenv ETCD_IDLE_AFTER_REMOVAL')
+      expect(variable).toBe('true\n')
+    }, 600_000)
   })
 })

@@ -9,9 +9,10 @@ import { connectPatiently } from '../../support/client/patient.js'
 import { sampleCases } from '../../support/depth.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 import { isServed } from '../../support/tools/is-served.js'
-import { FolderCluster } from '../folder-cluster.js'
 import { describeReleased, LAST_RELEASE } from '../released-build.js'
-import { listBothWays, runConclave, type Version } from '../versions.js'
+import { runConclave, type Version } from '../versions.js'
+import { FolderCluster } from './folder-cluster.js'
+import { LONGEST_DAYS, listBothWays } from './stored-data.js'
 
 /** Repeats a call until it is refused for a limit, and returns the number of successes. */
 async function countUntilRefused(call: (i: number) => Promise<unknown>): Promise<number> {
@@ -28,8 +29,9 @@ async function countUntilRefused(call: (i: number) => Promise<unknown>): Promise
 
 describeReleased('a secured cluster', () => {
   test('lets a service change, repair and cancel its jobs with the role of the last release', async () => {
-    const cluster = await FolderCluster.start(LAST_RELEASE)
-    await cluster.run(LAST_RELEASE, 'credentials', 'orders')
+    const { cluster } = await FolderCluster.load(LAST_RELEASE, 'role', (version, first) =>
+      first.run(version, 'credentials', 'orders', LONGEST_DAYS),
+    )
     await cluster.restart('today')
     const app = await cluster.startService('today')
     const inspector = new Inspector(app.client)
@@ -59,20 +61,26 @@ describeReleased('a secured cluster', () => {
 
   describe.each(sampleCases(listBothWays('0.4'), 1))('passes from %s to %s', (from, to) => {
     test("with a user's limits, what it has used, and the owners of leases", async () => {
-      const cluster = await FolderCluster.start(from)
+      const { cluster, written: leaseId } = await FolderCluster.load(
+        from,
+        'limits',
+        async (version, first) => {
+          const limits = ['--max-keys=100', '--max-leases=20', '--max-bytes=1MiB']
+          await first.run(version, 'credentials', 'orders', '--write=app/', ...limits, LONGEST_DAYS)
+          await first.run(version, 'credentials', 'billing', LONGEST_DAYS)
+          await using client = connectPatiently({ env: first.readVariables('orders') })
+          for (let i = 0; i < 60; i++) await client.kv.put(`app/old/${i}`, '')
+          return (await client.lease.grant(3_600)).id
+        },
+      )
       const connectAs = (user: string) => {
         const client = connectPatiently({ env: cluster.readVariables(user) })
         cleanups.push(() => client.close())
         return client
       }
-      const limits = ['--max-keys=100', '--max-leases=20', '--max-bytes=1MiB']
-      await cluster.run(from, 'credentials', 'orders', '--write=app/', ...limits)
-      await cluster.run(from, 'credentials', 'billing')
-      const orders = connectAs('orders')
-      for (let i = 0; i < 60; i++) await orders.kv.put(`app/old/${i}`, '')
-      const lease = await orders.lease.grant(3_600)
 
       await cluster.restart(to)
+      const orders = connectAs('orders')
       // A command that names no limit keeps the stored ones.
       await cluster.run(to, 'credentials', 'orders', '--queue=mails')
       const large = Buffer.alloc(200_000)
@@ -80,33 +88,39 @@ describeReleased('a secured cluster', () => {
       await orders.kv.delete({ prefix: 'app/large/' })
       expect(await countUntilRefused((i) => orders.kv.put(`app/new/${i}`, ''))).toBe(40)
       expect(await countUntilRefused(() => orders.lease.grant(3_600))).toBeLessThan(20)
-      await expect(connectAs('billing').lease.revoke(lease.id)).rejects.toMatchObject({
+      await expect(connectAs('billing').lease.revoke(leaseId)).rejects.toMatchObject({
         code: 'permission-denied',
       })
     })
 
     test('with its revoked keys, to which the other version adds more', async () => {
-      const cluster = await FolderCluster.start(from)
-      const { folder, member } = cluster
-      const changeCertificates = (version: Version, ...args: string[]) =>
+      const changeCertificates = (version: Version, { folder }: FolderCluster, ...args: string[]) =>
         runConclave(version, 'certs', ...args, `--dir=${folder.dir}`)
-      const holders = ['credentials/orders', 'credentials/billing']
-      for (const name of ['orders', 'billing']) await cluster.run(from, 'credentials', name)
-      const copyAll = () => holders.map((holder) => folder.copyTls(holder))
-      const listServed = (copies: ReturnType<typeof copyAll>) =>
-        Promise.all(copies.map((tls) => isServed(member.endpoint, tls)))
-      const first = copyAll()
-      await changeCertificates(from, 'renew')
-      const leaked = [...first, ...copyAll()]
-      await changeCertificates(from, 'revoke', 'orders')
+      const users = ['orders', 'billing']
+      const copyAll = ({ folder }: FolderCluster) =>
+        users.map((user) => folder.copyTls(`credentials/${user}`))
+      const { cluster, written: leaked } = await FolderCluster.load(
+        from,
+        'revoked',
+        async (version, first) => {
+          for (const user of users) await first.run(version, 'credentials', user, LONGEST_DAYS)
+          const copies = copyAll(first)
+          await changeCertificates(version, first, 'renew', LONGEST_DAYS)
+          copies.push(...copyAll(first))
+          await changeCertificates(version, first, 'revoke', 'orders', LONGEST_DAYS)
+          return copies
+        },
+      )
+      const listServed = (copies: typeof leaked) =>
+        Promise.all(copies.map((tls) => isServed(cluster.member.endpoint, tls)))
 
       await cluster.restart(to)
       expect(await listServed(leaked)).toEqual([false, true, false, true])
-      await changeCertificates(to, 'revoke', 'billing')
-      await changeCertificates(to, 'renew')
-      await cluster.restart(from)
+      await changeCertificates(to, cluster, 'revoke', 'billing')
+      await changeCertificates(to, cluster, 'renew')
+      await cluster.restart(to === 'today' ? LAST_RELEASE : 'today')
       expect(await listServed(leaked)).toEqual([false, false, false, false])
-      expect(await listServed(copyAll())).toEqual([true, true])
+      expect(await listServed(copyAll(cluster))).toEqual([true, true])
     })
   })
 })

@@ -1,14 +1,14 @@
 /** The folder that `init` of a released version wrote, and its one member. */
 
 import { dirname } from 'node:path'
-import { applyEnvFile } from '../../cli/members/proc/env-file.js'
-import type { Coordinator } from '../../recipes/index.js'
-import { findFreePorts } from '../../server/host/network/free-port.js'
-import { cleanups } from '../support/cleanups.js'
-import { createFolderPath } from '../support/cluster-folder.js'
-import { OperatedFolder } from '../support/operated-folder.js'
-import { ProcessMember, waitFor } from '../support/processes/process-cluster.js'
-import { getServer, runConclave, startService, type Version } from './versions.js'
+import { applyEnvFile } from '../../../cli/members/proc/env-file.js'
+import type { Coordinator } from '../../../recipes/index.js'
+import { findFreePorts } from '../../../server/host/network/free-port.js'
+import { cleanups } from '../../support/cleanups.js'
+import { OperatedFolder } from '../../support/operated-folder.js'
+import { ProcessMember, waitFor } from '../../support/processes/process-cluster.js'
+import { getServer, runConclave, startService, type Version } from '../versions.js'
+import { LONGEST_DAYS, loadStored, type Writer } from './stored-data.js'
 
 /** Runs the member, the commands and the services of a folder, each in any version. */
 export class FolderCluster {
@@ -17,13 +17,28 @@ export class FolderCluster {
     readonly member: ProcessMember,
   ) {}
 
-  /** Runs `init`, and starts the member in the same version. It ends with the test. */
-  static async start(version: Version): Promise<FolderCluster> {
-    const folder = new OperatedFolder(createFolderPath())
-    await runConclave(version, 'init', '--hosts=localhost', '--for=systemd', `--dir=${folder.dir}`)
-    const cluster = new FolderCluster(folder, await createMember(folder))
-    await cluster.restart(version)
-    return cluster
+  /**
+   * Like {@link loadStored}, for a folder from `init` and the data of its member, which ends after
+   * `write`. The returned cluster is not running.
+   */
+  static async load<T>(
+    writer: Writer,
+    name: string,
+    write: (version: Version, cluster: FolderCluster) => Promise<T>,
+  ): Promise<{ cluster: FolderCluster; written: T }> {
+    const { directory, written } = await loadStored(writer, name, async (version, at) => {
+      const flags = ['--hosts=localhost', '--for=systemd', `--dir=${at}/cluster`, LONGEST_DAYS]
+      await runConclave(version, 'init', ...flags)
+      const cluster = await FolderCluster.#open(at)
+      await cluster.restart(version)
+      return write(version, cluster).finally(() => cluster.member.end('SIGTERM'))
+    })
+    return { cluster: await FolderCluster.#open(directory), written }
+  }
+
+  static async #open(directory: string): Promise<FolderCluster> {
+    const folder = new OperatedFolder(`${directory}/cluster`)
+    return new FolderCluster(folder, await createMember(folder))
   }
 
   /** Restarts the member. The wait for it uses the administrator's first certificate. */

@@ -19,8 +19,8 @@ const ROUNDS_MAX = 5_000
 
 const { dist, endpoints, role, queue: path, name }: QueueProgramSpec = JSON.parse(process.argv[2]!)
 const load = (folder: string) => import(pathToFileURL(join(dist, folder, 'index.js')).href)
-const { connect, op }: typeof import('../../client/index.js') = await load('client')
-const { Queue }: typeof import('../../recipes/index.js') = await load('recipes')
+const { connect, op }: typeof import('../../../client/index.js') = await load('client')
+const { Queue }: typeof import('../../../recipes/index.js') = await load('recipes')
 const client = connect({ endpoints, timeoutMs: 60_000 })
 const queue = new Queue<string>(client, path, { attemptsMax: 100, backoffMs: () => 1 })
 process.send!('ready')

@@ -1,6 +1,6 @@
 /** Reads all keys as plain JSON, to check that a later version reads what an earlier one wrote. */
 
-import type { Client } from '../../client/index.js'
+import type { Client } from '../../../client/index.js'
 
 /** A key, with bytes in base64, revisions as numbers, and the lease id as a decimal string. */
 export interface StoredKey {
