@@ -46,12 +46,29 @@ const TOOL_TESTS = [
 ]
 /** Tests with other people's programs, which are slow to install or to build. Likewise. */
 const FOREIGN_TESTS = [
-  '**/test/compat/clients.*',
-  '**/test/platforms/yarn.*',
-  '**/test/platforms/guide/nextjs.*',
+  '**/recipes/adapters/peer-versions.*',
+  '**/test/compat/{clients,h2spec}.*',
+  '**/test/compat/tutorials/**',
+  '**/test/deploy/{alerts,compose,docker,prometheus,reverse-proxies,tutorial}.*',
+  '**/test/deploy/kubernetes/**',
+  '**/test/docs/site/**',
+  '**/test/packaging/workflows.*',
+  '**/test/platforms/{yarn,guide/nextjs}.*',
+  '**/test/process/{frameworks/nest-versions,networks/networks}.*',
+  '**/test/registry/other-programs.*',
 ]
+/** Long comparisons with etcd and etcdctl. The seed of a short run picks every third one. */
+const ETCD_TESTS = [
+  ...['etcdctl', 'tls/etcdctl', 'auth/server', 'operations/life-cycle', 'membership'],
+  ...['snapshot/etcd', 'auth/command', 'v2/commands', 'gateway/compare'],
+].map((name) => `**/test/compat/${name}.slow.*`)
+
+const { TEST_DEPTH, TEST_SEED = 1 } = process.env
+const unpicked = ETCD_TESTS.filter((_, i) => i % 3 !== TEST_SEED % 3)
 const skipped =
-  process.env.TEST_DEPTH === 'full' ? [] : [...TOOL_TESTS, ...FOREIGN_TESTS].map((one) => `!${one}`)
+  TEST_DEPTH === 'full'
+    ? []
+    : [...TOOL_TESTS, ...FOREIGN_TESTS, ...unpicked].map((one) => `!${one}`)
 
 export default {
   projects: [

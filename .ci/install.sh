@@ -18,12 +18,14 @@ start() {
 }
 
 # Programs that tests run, and their Debian packages. Outside of CI, tests skip without them.
-programs=(etcd etcdctl openssl protoc curl script prometheus promtool systemd-analyze python3 zsh fish
-  chromium-headless-shell nginx haproxy ip nft sshd ssh sudo psql tini)
-packages=(etcd-server etcd-client openssl protobuf-compiler libprotobuf-dev curl bsdutils procps prometheus
-  systemd python3 zsh fish chromium-headless-shell fonts-dejavu-core nginx libnginx-mod-stream
-  haproxy iproute2 nftables openssh-server sudo postgresql tini)
+programs=(etcd etcdctl openssl protoc curl script systemd-analyze python3 zsh fish chromium-headless-shell ip)
+packages=(etcd-server etcd-client openssl protobuf-compiler libprotobuf-dev curl bsdutils procps systemd
+  python3 zsh fish chromium-headless-shell fonts-dejavu-core iproute2)
 is_full() { [ "${TEST_DEPTH:-}" = full ]; }
+if is_full; then
+  programs+=(prometheus promtool nginx haproxy nft sshd ssh sudo psql pg_ctlcluster tini)
+  packages+=(prometheus nginx libnginx-mod-stream haproxy nftables openssh-server sudo postgresql tini)
+fi
 install_packages() {
   export DEBIAN_FRONTEND=noninteractive
   local install=(apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-unsafe-io)
@@ -33,7 +35,7 @@ install_packages() {
   for package in "${packages[@]}"; do "${install[@]}" "$package"; done
   return 1
 }
-hash "${programs[@]}" 2>/dev/null && [ -d /usr/lib/postgresql ] || start 'Debian packages' install_packages
+hash "${programs[@]}" 2>/dev/null || start 'Debian packages' install_packages
 
 # Debian has etcd 3.4, and tests also compare with the server and the tools of 3.7. It has neither
 # CoreDNS nor h2spec. Builds with the same flags share compiled packages, so they take turns.
@@ -55,8 +57,6 @@ install_h2spec() {
   in_go_module && GOBIN="$tools/bin" go install github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible
 }
 [ -n "${ETCD37_DIR:-}" ] || start 'etcd 3.7' ETCD37_DIR="$tools/etcd-3.7" install_etcd
-[ -n "${COREDNS_BIN:-}" ] || hash coredns 2>/dev/null || start CoreDNS install_coredns
-hash h2spec 2>/dev/null || start h2spec install_h2spec
 
 # Installs a folder of .ci/tools from its lock file. Further arguments go to npm.
 install_npm() {
@@ -69,15 +69,6 @@ bin=node_modules/.bin
 start 'the oldest Node' OLDEST_NODE="$tools/node/$bin/node" install_npm node
 start Deno DENO_BIN="$tools/deno/$bin/deno" install_npm deno
 start Bun BUN_BIN="$tools/bun/$bin/bun" install_npm bun
-start 'npm 12' NPM12_BIN="$tools/npm/$bin/npm" install_npm npm
-if is_full; then
-  start pnpm PNPM_BIN="$tools/pnpm/$bin/pnpm" install_npm pnpm
-  start Yarn YARN4_BIN="$tools/yarn/$bin/yarn" install_npm yarn
-  start Next.js NEXTJS_DIR="$tools/nextjs" install_npm nextjs
-fi
-for major in 10 11 12; do
-  [ -n "${NESTJS_DIR:-}" ] || start "NestJS $major" NESTJS_DIR="$tools/nestjs" install_npm "nestjs/$major"
-done
 
 # Debian lacks these, or has old versions. Tests check the files for Compose, Kubernetes and GitHub.
 # Installations take turns, because they share a cache.
@@ -87,13 +78,26 @@ install_conda() {
   flock "$tools/conda.lock" micromamba create -y -p "$tools/$1" -c conda-forge "${@:2}" &&
     mkdir -p "$tools/$1" && echo "$*" >"$tools/$1/installed"
 }
-hash traefik docker-compose kubectl actionlint 2>/dev/null ||
-  start 'Traefik, Compose, kubectl and actionlint' install_conda conda \
-    traefik=3.7.1 docker-compose=5.5.1 kubernetes-client=1.34.3 actionlint=1.7.12
-# This folder stays off the PATH, since other tests need other versions of etcd and CoreDNS.
-[ -n "${KUBERNETES_DIR:-}" ] ||
-  start Kubernetes KUBERNETES_DIR="$tools/kubernetes" install_conda kubernetes \
-    kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4
+
+# The tools of FOREIGN_TESTS in jest.config.mjs, and the other package managers.
+if is_full; then
+  [ -n "${COREDNS_BIN:-}" ] || hash coredns 2>/dev/null || start CoreDNS install_coredns
+  hash h2spec 2>/dev/null || start h2spec install_h2spec
+  start 'npm 12' NPM12_BIN="$tools/npm/$bin/npm" install_npm npm
+  start pnpm PNPM_BIN="$tools/pnpm/$bin/pnpm" install_npm pnpm
+  start Yarn YARN4_BIN="$tools/yarn/$bin/yarn" install_npm yarn
+  start Next.js NEXTJS_DIR="$tools/nextjs" install_npm nextjs
+  for major in 10 11 12; do
+    [ -n "${NESTJS_DIR:-}" ] || start "NestJS $major" NESTJS_DIR="$tools/nestjs" install_npm "nestjs/$major"
+  done
+  hash traefik docker-compose kubectl actionlint 2>/dev/null ||
+    start 'Traefik, Compose, kubectl and actionlint' install_conda conda \
+      traefik=3.7.1 docker-compose=5.5.1 kubernetes-client=1.34.3 actionlint=1.7.12
+  # This folder stays off the PATH, since other tests need other versions of etcd and CoreDNS.
+  [ -n "${KUBERNETES_DIR:-}" ] ||
+    start Kubernetes KUBERNETES_DIR="$tools/kubernetes" install_conda kubernetes \
+      kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4
+fi
 
 # Tests build the last release.
 if [ "$(git rev-parse --is-shallow-repository)" = true ]; then

@@ -7,16 +7,22 @@ import { toRowId } from '../../recipes/cron/store/rows.js'
 import { Cron, type RunRecord } from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findRow, MARKUP } from '../support/dashboard/browser.js'
+import { sampleCases } from '../support/depth.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { findDefectsInAllLooks, press } from './looks.js'
 import { describeShop } from './use-shop.js'
 
 const HOUR_MS = 3_600_000
 
-describe.each([
-  ['three members', { members: 3 }],
-  ['etcd', { isEtcd: true }],
-])('on %s', (_, server) => {
+describe.each(
+  sampleCases<[string, { members?: number; isEtcd?: boolean }]>(
+    [
+      ['three members', { members: 3 }],
+      ['etcd', { isEtcd: true }],
+    ],
+    1,
+  ),
+)('on %s', (_, server) => {
   describeShop('cron', { ...server, hasWorkers: false }, ({ shop, open }) => {
     const createCron = (group: string, node = 'node-1') => {
       const cron = new Cron(shop().client, group, { prefix: 'conclave/cron', node })

@@ -6,12 +6,13 @@ import { QueueKeys } from '../../recipes/queue/store/keys.js'
 import { cleanups } from '../support/cleanups.js'
 import { confirm, findRow, MARKUP } from '../support/dashboard/browser.js'
 import { fillReceipts } from '../support/dashboard/fill-queue.js'
+import { sampleCases } from '../support/depth.js'
 import { waitFor } from '../support/processes/process-cluster.js'
 import { call } from './call.js'
 import { findDefectsInAllLooks, press } from './looks.js'
 import { describeShop } from './use-shop.js'
 
-describe.each(['conclave', 'etcd'])('on %s', (server) => {
+describe.each(sampleCases(['conclave', 'etcd'], 1))('on %s', (server) => {
   const isEtcd = server === 'etcd'
   describeShop('queues', { isEtcd, hasWorkers: false }, ({ shop, open }) => {
     const createQueue = (name: string, options = {}) => {

@@ -6,6 +6,7 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { beforeEach, expect, jest, test } from '@jest/globals'
+import { sampleCases } from '../support/depth.js'
 import { describeWithTools } from '../support/skip.js'
 
 /** The contents at the last sync, by inode. */
@@ -88,11 +89,16 @@ describeWithTools(STAND_IN_TOOLS, 'a power cut', () => {
       )
   })
 
-  test.each([
-    ['systemd', true],
-    ['compose', true],
-    ['systemd', false],
-  ])('after deploy.sh under %s (member.sh syncs: %s)', async (platform, isCurrent) => {
+  test.each(
+    sampleCases<[string, boolean]>(
+      [
+        ['systemd', true],
+        ['compose', true],
+        ['systemd', false],
+      ],
+      1,
+    ),
+  )('after deploy.sh under %s (member.sh syncs: %s)', async (platform, isCurrent) => {
     const folder = await OperatedFolder.create('--hosts=a,b,c', `--for=${platform}`)
     if (!isCurrent) folder.edit('members/a/member.sh', (text) => text.replace(/\bsync /g, ': '))
     const cluster = await createMachines(folder.dir)

@@ -15,6 +15,7 @@ import type { Report } from '../../doctor/report.js'
 import { enableUsers, USER } from '../support/auth/enable-users.js'
 import { cleanups } from '../support/cleanups.js'
 import { connectPatiently } from '../support/client/patient.js'
+import { sampleCases } from '../support/depth.js'
 import { Link } from '../support/processes/link.js'
 import {
   ProcessCluster,
@@ -188,9 +189,9 @@ describeWithTools(LINUX, 'a cluster', () => {
     rmSync(hangs, { recursive: true })
   })
 
-  test.each(STATES)('%s', expectAgreement)
+  test.each(sampleCases(STATES, 4))('%s', expectAgreement)
 
-  test.each([HEALTHY, ...HUNG])(
+  test.each(sampleCases([HEALTHY, ...HUNG], 1))(
     '%s, for a user with a password and few rights',
     async (...state) => {
       await waitFor('all members', async () => (await tryPuts()).length === 3)

@@ -12,7 +12,7 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os'
 import { basename, delimiter, dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
-import { byDepth, sampleCases } from '../support/depth.js'
+import { byDepth, IS_FULL } from '../support/depth.js'
 import { Packed, ROOT, runProgram } from '../support/packed.js'
 import { findConsecutivePorts } from '../support/processes/consecutive-ports.js'
 import { getRegistryEnvironment } from '../support/processes/environment.js'
@@ -25,9 +25,12 @@ const COMMAND_MS_MAX = 600_000
 jest.setTimeout(2 * COMMAND_MS_MAX)
 
 /** Node 26 brings npm 11. npm 12 runs no script of a dependency. */
-const NPMS = { 'npm 11': findTool('npm', 'NPM_BIN'), 'npm 12': process.env['NPM12_BIN'] }
+const NPMS = {
+  'npm 11': findTool('npm', 'NPM_BIN'),
+  ...(IS_FULL && { 'npm 12': process.env['NPM12_BIN'] }),
+}
 const MANAGERS = {
-  // The test of the tutorial installs the package file with npm 11.
+  // In a full run, the test of the tutorial installs the package file with npm 11.
   npm: NPMS['npm 12'] ?? 'npm',
   pnpm: findTool('pnpm', 'PNPM_BIN'),
   yarn: findTool('yarn4', 'YARN4_BIN'),
@@ -36,7 +39,8 @@ type Manager = keyof typeof MANAGERS
 const OTHER_MANAGERS = byDepth<Manager[]>([], ['pnpm', 'yarn'])
 
 const TEST_TOOLS = [
-  ...['jest@30.5.2', 'ts-jest@29.4.15', 'typescript@5.9.3', 'vitest@4.1.12'],
+  ...['jest@30.5.2', 'typescript@5.9.3'],
+  ...byDepth([], ['ts-jest@29.4.15', 'vitest@4.1.12']),
   ...['@types/jest@30.0.0', '@types/node@26.6.13', 'undici@8.14.1', '@opentelemetry/api@1.9.1'],
 ]
 /** The oldest versions that our ranges allow, which the project with npm asks for itself. */
@@ -265,7 +269,7 @@ describeWithTools(REGISTRY, 'installing', () => {
 
     // NestJS 10 sets `commonjs`, and NestJS 11 `nodenext`.
     const modules = [{ module: 'commonjs' }, { module: 'nodenext', isolatedModules: true }]
-    for (const module of sampleCases(modules, 1)) {
+    for (const module of byDepth([], modules)) {
       test(`works in ts-jest with ${module.module}`, () => {
         return runTests(process.execPath, 'jest/bin/jest.js', {
           'package.json': { jest: NEST_JEST },
@@ -284,12 +288,13 @@ describeWithTools(REGISTRY, 'installing', () => {
       await runTests(process.execPath, 'jest/bin/jest.js --runInBand', files)
     })
 
-    test('works in Vitest', () =>
-      runTests(process.execPath, 'vitest/vitest.mjs run', {
-        'package.json': {},
-        'timers.spec.ts': WITH_FAKE_TIMERS,
-        'lock.spec.ts': `import { afterAll, expect, test } from 'vitest'\n${spec}`,
-      }))
+    if (IS_FULL)
+      test('works in Vitest', () =>
+        runTests(process.execPath, 'vitest/vitest.mjs run', {
+          'package.json': {},
+          'timers.spec.ts': WITH_FAKE_TIMERS,
+          'lock.spec.ts': `import { afterAll, expect, test } from 'vitest'\n${spec}`,
+        }))
   })
 
   for (const manager of OTHER_MANAGERS)

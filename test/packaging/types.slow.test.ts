@@ -34,7 +34,7 @@ beforeAll(async () => {
 }, 60_000)
 afterAll(() => Promise.all([packed?.remove(), light?.remove()]))
 
-describe.each(['conclave', 'conclave-client'])('the package %s', (name) => {
+describe.each(sampleCases(['conclave', 'conclave-client'], 1))('the package %s', (name) => {
   const get = () => (name === 'conclave' ? packed : light)
 
   test('has the right types for every module resolution', async () => {

@@ -4,16 +4,18 @@
  */
 
 import { expect, test } from '@jest/globals'
-import { byDepth, FIRST_SEED } from '../support/depth.js'
+import { byDepth, FIRST_SEED, sampleCases } from '../support/depth.js'
 import { runMarkerRound } from './exactly-once/run-marker-round.js'
 
 /** The seed of the full run draws several kinds of faults. */
 const SEED = byDepth(FIRST_SEED, 13)
 
-test.each([
+const ROUNDS = [
   ['with the pipeline, every acknowledged write is applied once and in order', 'require', 20],
   ['without the pipeline, only writes with an unknown outcome may be missing', 'off', 10],
-] as const)(
+] as const
+
+test.each(sampleCases(ROUNDS, 1))(
   '%s',
   async (_guarantee, pipeline, seconds) => {
     const report = await runMarkerRound({ seed: SEED, seconds: byDepth(8, seconds), pipeline })

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { expect, jest, test } from '@jest/globals'
+import { sampleCases } from '../support/depth.js'
 import { testWithTools } from '../support/skip.js'
 import { findEtcd } from '../support/tools/find-tool.js'
 import { runProgram } from './run-program.js'
@@ -100,7 +101,7 @@ const EXAMPLES: Record<string, Example> = {
 const runExample = (name: string, env = {}) =>
   runProgram('dist/examples/main.js', [name], { CONCLAVE_ENDPOINTS: '', ...env })
 
-for (const [name, example] of Object.entries(EXAMPLES))
+for (const [name, example] of sampleCases(Object.entries(EXAMPLES), 4))
   test(`${name}: ${example.shows}`, async () => {
     const { stdout, stderr, code } = await runExample(name)
     if (example.stderr) expect(stderr).toMatch(example.stderr)

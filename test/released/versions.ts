@@ -6,6 +6,7 @@ import type { ConnectOptions } from '../../client/index.js'
 import * as recipes from '../../recipes/index.js'
 import { cleanups } from '../support/cleanups.js'
 import { PATIENT_MS } from '../support/client/patient.js'
+import { sampleCases } from '../support/depth.js'
 import {
   OUR_COMMAND,
   ProcessCluster,
@@ -17,11 +18,14 @@ import { buildRelease, LAST_RELEASE } from './released-build.js'
 /** The version of a member, a service or a command. */
 export type Version = typeof LAST_RELEASE | 'today'
 
-/** A deploy from the last release, and one back to it, as rows of `test.each`. */
-export const DEPLOYS: [from: Version, to: Version][] = [
-  [LAST_RELEASE, 'today'],
-  ['today', LAST_RELEASE],
-]
+/** A deploy from the last release, and one back to it, as rows of `test.each`. A short run has one. */
+export const DEPLOYS = sampleCases<[from: Version, to: Version]>(
+  [
+    [LAST_RELEASE, 'today'],
+    ['today', LAST_RELEASE],
+  ],
+  1,
+)
 
 /** Returns the program that runs a member. */
 export async function getServer(version: Version): Promise<ServerProgram> {

@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, jest } from '@jest/globals'
 import { cleanups } from '../../support/cleanups.js'
 import { KUBERNETES_TOOLS, KubernetesCluster } from '../../support/deploy/kubernetes-cluster.js'
 import { KubernetesOperator } from '../../support/deploy/kubernetes-operator.js'
-import { byDepth, IS_FULL } from '../../support/depth.js'
 import { describeWithTools } from '../../support/skip.js'
 import { testDeployments } from './deployments.js'
 import { testInterruptions } from './interruptions.js'
@@ -19,7 +18,7 @@ jest.setTimeout(1_800_000)
 describeWithTools(KUBERNETES_TOOLS, 'on Kubernetes', () => {
   let cluster: KubernetesCluster
   beforeAll(async () => {
-    cluster = await KubernetesCluster.start(byDepth(3, 5))
+    cluster = await KubernetesCluster.start(5)
   })
   afterAll(() => cluster?.stop())
 
@@ -31,7 +30,6 @@ describeWithTools(KUBERNETES_TOOLS, 'on Kubernetes', () => {
   }
 
   describe('the manual', () => testManual(() => cluster))
-  if (!IS_FULL) return
   describe('deploy.sh', () => testDeployments(init))
   describe('a restore', () => testRestores(init))
   describe('Ctrl-C or a failure at each call to kubectl', () => testInterruptions(init))

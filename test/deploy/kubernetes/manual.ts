@@ -9,7 +9,6 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { CONCLAVE_VERSION } from '../../../server/config/version.js'
 import type { KubernetesCluster } from '../../support/deploy/kubernetes-cluster.js'
 import { KubernetesOperator } from '../../support/deploy/kubernetes-operator.js'
-import { byDepth } from '../../support/depth.js'
 import { waitFor } from '../../support/processes/process-cluster.js'
 
 const PAGE = 'docs/operations/deployment/kubernetes.md'
@@ -206,7 +205,7 @@ export function testManual(getCluster: () => KubernetesCluster): void {
     expect(tested.map(({ heading }) => heading)).toEqual(Object.keys(SECTIONS))
   })
 
-  test.each(Object.keys(SECTIONS).slice(0, byDepth(2, undefined)))('%s', async (heading) => {
+  test.each(Object.keys(SECTIONS))('%s', async (heading) => {
     const { text, blocks } = sections.find((section) => section.heading === heading)!
     let next = 0
     await SECTIONS[heading]!({

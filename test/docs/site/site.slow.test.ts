@@ -10,7 +10,6 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { cleanups } from '../../support/cleanups.js'
 import { CHROMIUM, launchBrowser, openTab } from '../../support/dashboard/browser.js'
-import { sampleCases } from '../../support/depth.js'
 import { ENTRY_POINTS, exportsOf } from '../../support/docs/entry-points.js'
 import { pagesIn } from '../../support/docs/pages.js'
 import { endWithParent } from '../../support/processes/end-with-parent.js'
@@ -216,24 +215,26 @@ describeWithTools(GENERATOR, 'the site', () => {
     const withDiagrams = [...MANUAL]
       .map(([path, markdown]) => ({ path, count: markdown.split(/^ *```mermaid/m).length - 1 }))
       .filter(({ count }) => count > 0)
-    const diagrams = sampleCases(withDiagrams, 2)
 
-    test.each(diagrams)('draws the diagrams of $path, light and dark', async ({ path, count }) => {
-      const page = await open(path, PHONE)
-      await waitForDiagrams(page)
-      expect(await page.locator('.diagram:not(:has(svg))').allInnerTexts()).toEqual([])
-      const scales = await page.evaluate<number[]>(
-        '[...document.querySelectorAll(".diagram > svg")].map((svg) => svg.getScreenCTM().a)',
-      )
-      expect(scales).toHaveLength(count)
-      expect(Math.min(...scales)).toBeGreaterThan(2 / 3)
-      expect(await isTooWide(page)).toBe(false)
+    test.each(withDiagrams)(
+      'draws the diagrams of $path, light and dark',
+      async ({ path, count }) => {
+        const page = await open(path, PHONE)
+        await waitForDiagrams(page)
+        expect(await page.locator('.diagram:not(:has(svg))').allInnerTexts()).toEqual([])
+        const scales = await page.evaluate<number[]>(
+          '[...document.querySelectorAll(".diagram > svg")].map((svg) => svg.getScreenCTM().a)',
+        )
+        expect(scales).toHaveLength(count)
+        expect(Math.min(...scales)).toBeGreaterThan(2 / 3)
+        expect(await isTooWide(page)).toBe(false)
 
-      const textColor = 'getComputedStyle(document.querySelector(".diagram > svg")).fill'
-      const light = await page.evaluate(textColor)
-      await page.emulateMedia({ colorScheme: 'dark' })
-      await page.waitForFunction(`${textColor} !== '${light}'`)
-    })
+        const textColor = 'getComputedStyle(document.querySelector(".diagram > svg")).fill'
+        const light = await page.evaluate(textColor)
+        await page.emulateMedia({ colorScheme: 'dark' })
+        await page.waitForFunction(`${textColor} !== '${light}'`)
+      },
+    )
 
     test('a link to a heading below diagrams shows that heading', async () => {
       const page = await open('guide/concepts.html#fencing')
