@@ -4,7 +4,7 @@
  */
 
 import { execFileSync } from 'node:child_process'
-import { globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
@@ -79,7 +79,7 @@ export async function loadStored<T>(
   const directory = dirname(createFolderPath())
   const file = `test/released/stored/data/${writer}/${name}.tar.zst`
 
-  if (writer !== 'today' && writer !== LAST_RELEASE) {
+  if (!canRun(writer)) {
     const input = zstdDecompressSync(readFileSync(file))
     execFileSync('tar', ['xp', '--no-same-owner', '-f', '-'], { cwd: directory, input })
     replaceInSettings(directory, DIRECTORY_MARK, directory)
@@ -91,6 +91,10 @@ export async function loadStored<T>(
   const written = await write!(writer, directory)
   if (isSaved) saveArchive(file, directory, written)
   return { directory, written }
+}
+
+function canRun(writer: Writer): writer is Version {
+  return writer === 'today' || writer === LAST_RELEASE
 }
 
 function saveArchive(file: string, directory: string, written: unknown): void {
@@ -109,7 +113,10 @@ function replaceInSettings(directory: string, before: string, after: string): vo
     writeFileSync(path, readFileSync(path, 'utf8').replaceAll(before, after))
 }
 
-/** Like {@link loadStored}, for the data directory of a member that ends after `write`. */
+/**
+ * Like {@link loadStored}, for the data directory of a member that ends after `write`. For a file,
+ * the test's clock goes back to the time of its writing, since the history of jobs expires.
+ */
 export async function loadMember<T>(
   writer: Writer,
   name: string,
@@ -122,8 +129,16 @@ export async function loadMember<T>(
     renameSync(cluster.members[0]!.dataDir, join(directory, 'data'))
     return written
   })
+  if (!canRun(writer)) rewindClock(statSync(join(stored.directory, 'written')).mtimeMs + 1_000)
   const member = new StoredMember(join(stored.directory, 'data'), await findFreePorts(2))
   return { member, ...stored }
+}
+
+function rewindClock(toMs: number): void {
+  const { now } = Date
+  const ageMs = Math.floor(now() - toMs)
+  Date.now = () => now() - ageMs
+  cleanups.push(() => Object.assign(Date, { now }))
 }
 
 /** A member on a stored data directory. It ends with the test. */
