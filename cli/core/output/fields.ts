@@ -95,7 +95,9 @@ export function createFieldsPrinter({ isCurrent, hasHexIds }: OutputStyle = {}):
         ...formatFields({ DBSize: response.dbSize }),
         ...currentFields({ DBSizeInUse: response.dbSizeInUse, DBSizeQuota: response.dbSizeQuota }),
         ...formatFields({ Leader: response.leader, IsLearner: response.isLearner }),
-        ...formatFields({ RaftIndex: response.raftIndex, RaftTerm: response.raftTerm }),
+        ...formatFields({ RaftIndex: response.raftIndex }),
+        // etcdctl 3.4 repeats the term of the header.
+        ...(isCurrent ? [] : formatFields({ RaftTerm: response.raftTerm })),
         ...formatFields({ RaftAppliedIndex: response.raftAppliedIndex }),
         ...formatFields({
           Errors: `[${response.errors.map((error) => (isCurrent ? error : quote(error))).join(' ')}]`,
