@@ -1,7 +1,7 @@
 /** Reports the work that the instances of services say they cannot do. */
 
 import { formatFailure } from '../recipes/core/failure-record.js'
-import type { Problem } from '../recipes/core/problems.js'
+import type { Problem } from '../recipes/core/scope/problems.js'
 import { spellPath } from '../recipes/inspect/catalog.js'
 import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
 import { readProblems, type SharedProblem } from '../recipes/inspect/problems.js'

@@ -27,7 +27,7 @@ export function checkOptionsObject(options: object, call = ''): void {
  * closest known name.
  *
  * @example
- * checkOptionNames({ timeout: 5 }, { timeoutMs: true }) // Did you mean 'timeoutMs'?
+ * checkOptions({ timeout: 5 }, { timeoutMs: true }) // Did you mean 'timeoutMs'?
  *
  * @throws {ConclaveError} `invalid-argument`.
  */

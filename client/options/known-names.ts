@@ -28,9 +28,9 @@ export function rejectUnknownOptions(options: object, known: Known<string>, pare
  *
  * @throws {ConclaveError} `invalid-argument`.
  */
-export function rejectUnknownNames(options: object, known: Known<string>, call?: string): void {
+export function rejectUnknownNames(options: object, known: object, call?: string): void {
   for (const name in options)
-    if (known[name] !== true) {
+    if (!Object.hasOwn(known, name)) {
       const place = call === undefined ? '' : ` of ${call}`
       throw unknownName(`Unknown option '${name}'${place}`, name, known, '')
     }
@@ -43,12 +43,7 @@ export function rejectUnknownEvent(name: unknown, known: Known<string>): void {
   if (!Object.hasOwn(known, name)) throw unknownName(`Unknown event '${name}'`, name, known, '')
 }
 
-function unknownName(
-  message: string,
-  name: string,
-  known: Known<string>,
-  path: string,
-): ConclaveError {
+function unknownName(message: string, name: string, known: object, path: string): ConclaveError {
   const names = Object.keys(known)
   const near = findNearest(name, names)
   const advice =

@@ -6,7 +6,7 @@ import {
   checkBoolean,
   checkList,
   checkOptionalFunction,
-  checkOptionNames,
+  checkOptions,
   checkString,
   describeValue,
   invalidArgument,
@@ -87,7 +87,7 @@ export function createDashboard(options: DashboardOptions): Dashboard {
 
 /** Like {@link createDashboard}. `isAnonymous` promises that `client` has no user or certificate. */
 export function buildDashboard(options: DashboardOptions, isAnonymous: boolean): Dashboard {
-  checkOptions(options)
+  checkDashboardOptions(options)
   const {
     client,
     login,
@@ -125,8 +125,8 @@ export function buildDashboard(options: DashboardOptions, isAnonymous: boolean):
   return Object.assign(listener, { close: () => visitors.close() })
 }
 
-function checkOptions(options: DashboardOptions): void {
-  checkOptionNames(options, OPTION_NAMES)
+function checkDashboardOptions(options: DashboardOptions): void {
+  checkOptions(options, OPTION_NAMES)
   const {
     client,
     login,

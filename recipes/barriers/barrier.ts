@@ -1,24 +1,31 @@
 /** A barrier that blocks all waiting clients until it is released. */
 
 import { compare, type Keyspace, op, type RequestOptions } from '../../client/index.js'
-import { checkOptionNames, sleep } from '../../client/internal.js'
+import { checkOptions } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
+import { commit, commitResending } from '../core/commits/commit.js'
 import { type CommitResult, ConfirmedCommits } from '../core/commits/confirmed-commits.js'
-import { isOutcomeUnknown, isTransient, withOutcomeUnknown } from '../core/errors.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { trackMethods } from '../core/pending/track-methods.js'
-import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
+import { isOutcomeUnknown, withOutcomeUnknown } from '../core/errors.js'
+import { Scope } from '../core/scope/scope.js'
+import { type SessionBase, SessionScope } from '../core/scope/session-scope.js'
+import { trackMethods } from '../core/scope/track-methods.js'
+import { RELEASE_OPTIONS, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
+import { chooseSessions } from '../core/session/shared-sources.js'
 import { SessionSource } from '../core/session/source.js'
-import { withTimeLimit } from '../core/waiting/time-limit.js'
-import { WaitContext, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
-import { limitWait, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import {
+  type Limits,
+  limitCall,
+  limitWait,
+  type WaitLimitOptions,
+  type WaitOptions,
+} from '../core/waiting/limits.js'
+import { waitAtMost } from '../core/waiting/time-limit.js'
+import { runWait, type WaitContext } from '../core/waiting/wait-context.js'
+import { waitForChange } from '../core/waiting/wait-for-change.js'
 
 /** Prefix of the marker keys. They show whether a `hold` was applied if its response was lost. */
 const MARKER_PREFIX = 'conclave/marks/barrier'
-const RETRY_MS = 100
 
 /**
  * A distributed barrier.
@@ -42,13 +49,12 @@ export class Barrier implements AsyncDisposable {
   readonly #client: Keyspace
   readonly #session: Session | undefined
   /** Set if the barrier was created with a session source. */
-  readonly #sessionRunner: SessionRunner | undefined
+  readonly #scope: Scope
   /** Whether {@link hold} closed the barrier and {@link release} has not been called since. */
   #isHolder = false
-  readonly #pending: PendingWork
 
   static {
-    trackMethods(Barrier.prototype, (one) => one.#pending, ['hold', 'release', 'isHeld'])
+    trackMethods(Barrier.prototype, (one) => one.#scope.work, ['hold', 'release', 'isHeld'])
   }
 
   /**
@@ -61,16 +67,18 @@ export class Barrier implements AsyncDisposable {
    */
   constructor(base: SessionBase, name: string, options: ReleaseOptions = {}) {
     const leased = chooseSessions(base, name, options, false)
-    checkOptionNames(options, RELEASE_NAMES)
+    checkOptions(options, RELEASE_OPTIONS)
     const holder = options.releaseOn === undefined ? base : leased
     checkName(name)
     this.name = name
-    this.#sessionRunner = holder instanceof SessionSource ? new SessionRunner(holder) : undefined
     this.#sessionOrClient = holder instanceof SessionSource ? holder.client : holder
     this.#session = 'onLost' in this.#sessionOrClient ? this.#sessionOrClient : undefined
     this.#client =
       'onLost' in this.#sessionOrClient ? this.#sessionOrClient.client : this.#sessionOrClient
-    this.#pending = new PendingWork(this.#client, name)
+    this.#scope =
+      holder instanceof SessionSource
+        ? new SessionScope(holder, name)
+        : new Scope(this.#client, name)
   }
 
   /**
@@ -81,7 +89,7 @@ export class Barrier implements AsyncDisposable {
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, …. If `outcomeUnknown` is set, the
    *   barrier may have been closed: check {@link isHeld}.
    */
-  hold(options: WaitOptions = {}): Promise<boolean> {
+  async hold(options: WaitOptions = {}): Promise<boolean> {
     const label = `The barrier '${this.name}'`
     let mayBeHeld = Promise.resolve(false)
     const hold = async (session: Session | undefined, waiting: WaitContext) => {
@@ -91,14 +99,14 @@ export class Barrier implements AsyncDisposable {
       this.#isHolder ||= succeeded
       return succeeded
     }
-    const limited = withClientTimeout(this.#client, options)
-    if (this.#sessionRunner !== undefined)
-      return this.#sessionRunner.run(limited, label, hold).catch(async (error) => {
-        // A put that is still pending may be applied.
-        const isInDoubt = await withTimeLimit(this.#client, mayBeHeld, 0, () => true)
-        throw isInDoubt ? withOutcomeUnknown(error) : error
-      })
-    return this.#runWithWaitContext(limited, (waiting) => hold(this.#session, waiting))
+    const limits = limitCall(this.#client, options)
+    if (!(this.#scope instanceof SessionScope))
+      return this.#run(limits, (waiting) => hold(this.#session, waiting))
+    return this.#scope.run({ label, withdraws: true }, limits, hold).catch(async (error) => {
+      // A put that is still pending may be applied.
+      const isInDoubt = !(await waitAtMost(this.#client, mayBeHeld, 0)) || (await mayBeHeld)
+      throw isInDoubt ? withOutcomeUnknown(error) : error
+    })
   }
 
   /**
@@ -111,7 +119,7 @@ export class Barrier implements AsyncDisposable {
    * @throws {LostError} if the session was lost.
    */
   async wait(options: WaitLimitOptions = {}): Promise<void> {
-    return this.#runWithWaitContext(limitWait(options), async (waiting) => {
+    return this.#run(limitWait(options), async (waiting) => {
       for (;;) {
         let deleted = false
         const { token, revision } = await this.#readToken(waiting)
@@ -135,22 +143,17 @@ export class Barrier implements AsyncDisposable {
    *
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, ….
    */
-  release(options: WaitOptions = {}): Promise<boolean> {
+  async release(options: WaitOptions = {}): Promise<boolean> {
     this.#isHolder = false
-    return this.#runWithWaitContext(withClientTimeout(this.#client, options), async (waiting) => {
+    return this.#run(limitCall(this.#client, options), async (waiting) => {
       const { token } = await this.#readToken(waiting)
       if (token === undefined) return false
-      let tries = 0
-      const { succeeded } = await retryWhileWaiting(waiting, () => {
-        tries++
-        return this.#client
-          .txn()
-          .if(compare(this.name).createRevision('=', token))
-          .then(op.delete(this.name))
-          .commit({ signal: waiting.signal })
+      const txn = this.#client.txn().if(compare(this.name).createRevision('=', token))
+      txn.then(op.delete(this.name))
+      return commit(waiting, async (isInDoubt) => {
+        const { succeeded } = await txn.commit({ signal: waiting.signal })
+        return succeeded || isInDoubt
       })
-      // If there was a retry, an earlier attempt may have deleted the key.
-      return succeeded || tries > 1
     })
   }
 
@@ -177,36 +180,20 @@ export class Barrier implements AsyncDisposable {
       reads: [],
       timeoutMs,
     }
-    for (;;) {
-      try {
-        const commits = ConfirmedCommits.forClient(this.#client, MARKER_PREFIX)
-        return await commits.commitWithOptionalMarker(transaction, waiting)
-      } catch (error) {
-        if (isOutcomeUnknown(error)) throw error
-        waiting.throwIfEnded()
-        if (!isTransient(error)) throw error
-        await sleep(this.#client.clock, RETRY_MS, waiting.signal)
-      }
-    }
+    const commits = ConfirmedCommits.forClient(this.#client, MARKER_PREFIX)
+    const send = () => commits.commitWithOptionalMarker(transaction, waiting)
+    return commitResending(waiting, send)
   }
 
   /** Reads the key's create revision, which is undefined if the barrier is open. */
   async #readToken(waiting: WaitContext): Promise<{ token: number | undefined; revision: number }> {
     const range = { from: this.name, to: `${this.name}\0` }
     const read = () => this.#client.kv.getAll(range, { keysOnly: true, signal: waiting.signal })
-    const { kvs, revision } = await retryWhileWaiting(waiting, read)
+    const { kvs, revision } = await commit(waiting, read)
     return { token: kvs[0]?.createRevision, revision }
   }
 
-  async #runWithWaitContext<T>(
-    options: WaitOptions,
-    run: (waiting: WaitContext) => Promise<T>,
-  ): Promise<T> {
-    const waiting = new WaitContext(this.#sessionOrClient, options, `The barrier '${this.name}'`)
-    try {
-      return await run(waiting)
-    } finally {
-      waiting.close()
-    }
+  #run<T>(limits: Limits, run: (waiting: WaitContext) => Promise<T>): Promise<T> {
+    return runWait(this.#sessionOrClient, { label: `The barrier '${this.name}'` }, limits, run)
   }
 }

@@ -1,13 +1,13 @@
 /** One attempt to enter a double barrier. */
 
 import { ConclaveError, compare, type KeyValue, op } from '../../client/index.js'
-import { randomId, recognizeCopies, sleep } from '../../client/internal.js'
-import { isTransient, LostError } from '../core/errors.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
-import { deleteKey } from '../core/session/own-key.js'
+import { randomId, recognizeCopies } from '../../client/internal.js'
+import { commit, commitUntil } from '../core/commits/commit.js'
+import { LostError } from '../core/errors.js'
+import { OwnKey } from '../core/session/own-key.js'
 import type { Session } from '../core/session/session.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
+import { waitForChange } from '../core/waiting/wait-for-change.js'
 import {
   type DoubleBarrierKeys,
   type DoubleBarrierState,
@@ -37,9 +37,6 @@ export interface EnteredRound {
    */
   readonly round: number
 }
-
-/** Delay before a failed request is retried, in milliseconds. */
-const RETRY_MS = 100
 
 /**
  * Enters a round together with the other participants, or not at all. The value of the round key is
@@ -114,64 +111,47 @@ export class DoubleBarrierAttempt {
   /** Creates this participant's key. */
   async #join(): Promise<DoubleBarrierState> {
     const barrierKeys = this.#barrierKeys
-    const { client, id, owner } = this.#session
-    for (;;) {
-      this.#waiting.throwIfEnded()
-      const cancelKey = `${barrierKeys.name}/off/${id.toString(16)}-${randomId(client.random).toString(16)}`
-      try {
-        const result = await client
-          .txn()
-          .if(compare(this.#key).missing(), compare(cancelKey).missing())
-          .then(
-            op.put(this.#key, barrierKeys.encodeParticipant(owner), { lease: id }),
-            ...barrierKeys.createReadOps(),
-          )
-          .else(op.get(this.#key))
-          .commit()
-        const { revision } = result
-        if (result.succeeded) {
-          this.#token = revision
-          return barrierKeys.parseState(result.responses.slice(1), revision)
-        }
-        // An earlier process with the same lease left the key behind.
-        const existing = result.responses[0].kvs[0]
-        if (existing !== undefined)
-          await deleteKey(this.#session, this.#key, existing.createRevision)
-      } catch (error) {
-        const ownKey = await this.#recoverJoin(error, cancelKey)
-        if (ownKey !== undefined) {
-          this.#token = ownKey.createRevision
-          return this.#readState(this.#token)
-        }
+    const session = this.#session
+    const { client, id: lease } = session
+    let cancelKey = ''
+    const send = async (): Promise<KeyValue | DoubleBarrierState | null> => {
+      cancelKey = `${barrierKeys.name}/off/${lease.toString(16)}-${randomId(client.random).toString(16)}`
+      const put = op.put(this.#key, barrierKeys.encodeParticipant(session.owner), { lease })
+      const result = await client
+        .txn()
+        .if(compare(this.#key).missing(), compare(cancelKey).missing())
+        .then(put, ...barrierKeys.createReadOps())
+        .else(op.get(this.#key))
+        .commit()
+      if (result.succeeded) {
+        this.#token = result.revision
+        return barrierKeys.parseState(result.responses.slice(1), result.revision)
       }
+      // An earlier process with the same lease left the key behind.
+      const existing = result.responses[0].kvs[0]
+      if (existing) await new OwnKey(session, this.#key, existing.createRevision).delete()
+      return null
     }
-  }
-
-  /**
-   * Returns this participant's key if the failed request created it.
-   *
-   * @throws the error, if a retry cannot help.
-   */
-  async #recoverJoin(error: unknown, cancelKey: string): Promise<KeyValue | undefined> {
-    if (!(error instanceof ConclaveError)) throw error
-    const { client, id } = this.#session
-    if (error.code === 'lease-not-found') this.#session.lose('expired', error)
-    this.#session.check()
-    if (error.outcomeUnknown) {
-      const cancelJoin = () =>
-        client
-          .txn()
-          .then(op.put(cancelKey, '', { lease: id }), op.get(this.#key))
-          .commit()
-      const shouldStop = () => !this.#session.alive
-      const result = await retryUntilSettled(client, shouldStop, cancelJoin, this.#session.signal)
-      this.#session.check()
-      const ownKey = result?.responses[1]?.kvs[0]
-      if (ownKey !== undefined) return ownKey
+    // With the cancel key, a late join fails. So the key either exists now, or never will.
+    const settle = async () => {
+      session.check()
+      const cancel = client.txn().then(op.put(cancelKey, '', { lease }), op.get(this.#key))
+      const result = await commitUntil(
+        client,
+        () => !session.alive,
+        () => cancel.commit(),
+        session.signal,
+      )
+      session.check()
+      return result?.responses[1]?.kvs[0]
     }
-    if (!isTransient(error)) throw error
-    await sleep(client.clock, RETRY_MS, this.#waiting.signal)
-    return undefined
+    for (;;) {
+      const joined = await commit(this.#waiting, send, { session, settle })
+      if (joined === null) continue
+      if ('round' in joined) return joined
+      this.#token = joined.createRevision
+      return this.#readState(this.#token)
+    }
   }
 
   /** Throws if this participant cannot enter. */
@@ -198,7 +178,7 @@ export class DoubleBarrierAttempt {
   ): Promise<DoubleBarrierState> {
     const round = oldest.at(-1)!.createRevision
     const { roundKey } = this.#barrierKeys
-    const result = await retryWhileWaiting(this.#waiting, () =>
+    const result = await commit(this.#waiting, () =>
       this.#session.client
         .txn()
         .if(this.#ownKeyCondition(token), compare(roundKey).modRevision('=', roundRevision))
@@ -225,7 +205,7 @@ export class DoubleBarrierAttempt {
   /** Reads the current state. */
   async #readState(token: number): Promise<DoubleBarrierState> {
     const { signal } = this.#waiting
-    const { responses, revision } = await retryWhileWaiting(this.#waiting, () =>
+    const { responses, revision } = await commit(this.#waiting, () =>
       this.#session.client
         .txn()
         .then(...this.#createReadOps())
@@ -256,7 +236,7 @@ export class DoubleBarrierAttempt {
           .then(op.delete(this.#key), op.put(this.#barrierKeys.roundKey, String(round)))
           .else(...this.#createReadOps())
           .commit()
-      const result = await retryUntilSettled(client, shouldStop, leave, this.#session.signal)
+      const result = await commitUntil(client, shouldStop, leave, this.#session.signal)
       if (result?.succeeded) await this.#barrierKeys.deleteUnusedRoundKey(client)
       if (result === undefined || result.succeeded) return undefined
       this.#state = this.#parseState(result.responses, token, result.revision)

@@ -9,24 +9,25 @@ import {
 } from '../../client/index.js'
 import {
   checkInteger,
-  checkOptionNames,
+  checkOptions,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
+import { commit } from '../core/commits/commit.js'
 import { isOutcomeUnknown, isTransient } from '../core/errors.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { trackMethods } from '../core/pending/track-methods.js'
 import { readAndWatch } from '../core/retry/read-and-watch.js'
-import { runOperation } from '../core/waiting/operation.js'
+import { Scope } from '../core/scope/scope.js'
+import { trackMethods } from '../core/scope/track-methods.js'
 import {
-  type WaitContext,
+  type Limits,
+  limitCall,
+  limitWait,
+  type WaitLimitOptions,
   type WaitOptions,
-  withClientTimeout,
-} from '../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
-import { limitWait, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+} from '../core/waiting/limits.js'
+import { runWait, type WaitContext } from '../core/waiting/wait-context.js'
 
 /** Options for a {@link Latch}. */
 export interface LatchOptions {
@@ -37,7 +38,7 @@ export interface LatchOptions {
   readonly id?: string | undefined
 }
 
-const OPTION_NAMES: Known<keyof LatchOptions> = { id: true }
+const OPTIONS: OptionTable<LatchOptions> = { id: checkSegment }
 
 /** Options for {@link Latch.countDown}. */
 export interface CountDownOptions extends WaitOptions {
@@ -45,7 +46,11 @@ export interface CountDownOptions extends WaitOptions {
   readonly id?: string | undefined
 }
 
-const COUNT_DOWN_NAMES: Known<keyof CountDownOptions> = { id: true, signal: true, timeoutMs: true }
+const COUNT_DOWN_OPTIONS: OptionTable<CountDownOptions> = {
+  id: true,
+  signal: true,
+  timeoutMs: true,
+}
 
 const COUNT_MAX = 1_000_000
 
@@ -74,10 +79,10 @@ export class Latch {
   readonly #callerRange: { readonly prefix: string }
   /** Last known create revision of the latch key. */
   #generation: number | undefined
-  readonly #pending: PendingWork
+  readonly #scope: Scope
 
   static {
-    trackMethods(Latch.prototype, (one) => one.#pending, ['countDown', 'count', 'reset'])
+    trackMethods(Latch.prototype, (one) => one.#scope.work, ['countDown', 'count', 'reset'])
   }
 
   /**
@@ -92,16 +97,15 @@ export class Latch {
     checkClient(client)
     checkName(name)
     checkInteger(count, 'count', 1, COUNT_MAX)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { id } = options
-    if (id !== undefined) checkSegment(id, 'id')
     this.#client = client
     this.name = name
     this.total = count
     this.id = id
     this.#latchKey = `${name}/latch`
     this.#callerRange = { prefix: `${name}/down/` }
-    this.#pending = new PendingWork(client, name)
+    this.#scope = new Scope(client, name)
   }
 
   /**
@@ -114,14 +118,14 @@ export class Latch {
    *   outcome was known.
    */
   async countDown(options: CountDownOptions = {}): Promise<number> {
-    checkOptionNames(options, COUNT_DOWN_NAMES)
+    checkOptions(options, COUNT_DOWN_OPTIONS)
     const { id = this.id, ...wait } = options
     if (id === undefined)
       throw invalidArgument(
         `${this.#label} counts each id once, but countDown() got none. Pass one that stays the same after a restart, as in countDown({ id: 'customers' }).`,
       )
     checkSegment(id, 'id')
-    return this.#run(withClientTimeout(this.#client, wait), (waiting) =>
+    return this.#run(limitCall(this.#client, wait), (waiting) =>
       this.#countDown(`${this.#callerRange.prefix}${id}`, waiting),
     )
   }
@@ -156,14 +160,12 @@ export class Latch {
    *
    * @throws {ConclaveError} `cancelled`, `deadline-exceeded`, ….
    */
-  reset(options: WaitOptions = {}): Promise<void> {
-    return this.#run(withClientTimeout(this.#client, options), async (waiting) => {
+  async reset(options: WaitOptions = {}): Promise<void> {
+    return this.#run(limitCall(this.#client, options), async (waiting) => {
       const { signal } = waiting
-      const latch = await retryWhileWaiting(waiting, () =>
-        this.#client.kv.get(this.#latchKey, { signal }),
-      )
+      const latch = await commit(waiting, () => this.#client.kv.get(this.#latchKey, { signal }))
       if (latch === null) return
-      await retryWhileWaiting(waiting, () =>
+      await commit(waiting, () =>
         this.#client
           .txn()
           .if(compare(this.#latchKey).createRevision('=', latch.createRevision))
@@ -192,7 +194,7 @@ export class Latch {
         .commit({ signal: waiting.signal })
     for (let mayBeCounted = false; ;) {
       const generation = this.#generation ?? (await this.#ensureGeneration(waiting))
-      const result = await retryWhileWaiting(waiting, () =>
+      const result = await commit(waiting, () =>
         send(generation).catch((error) => {
           mayBeCounted ||= isOutcomeUnknown(error)
           throw error
@@ -212,7 +214,7 @@ export class Latch {
   /** Creates the latch key if it does not exist, and returns the generation. */
   async #ensureGeneration(waiting: WaitContext): Promise<number> {
     const { signal } = waiting
-    const result = await retryWhileWaiting(waiting, () =>
+    const result = await commit(waiting, () =>
       this.#client
         .txn()
         .if(compare(this.#latchKey).missing())
@@ -241,7 +243,7 @@ export class Latch {
   async *#followCount(waiting: WaitContext): AsyncGenerator<number> {
     const { signal } = waiting
     const read = () => this.#readCount({ signal })
-    let { callerCount, revision } = await retryWhileWaiting(waiting, read)
+    let { callerCount, revision } = await commit(waiting, read)
     yield callerCount
     const watcher = this.#client.watch(this.#callerRange, { startRevision: revision + 1, signal })
     for await (const { type, kv } of watcher)
@@ -259,7 +261,7 @@ export class Latch {
     return `The latch '${this.name}'`
   }
 
-  #run<T>(options: WaitOptions, run: (waiting: WaitContext) => Promise<T>): Promise<T> {
-    return runOperation(this.#client, { label: this.#label }, options, run)
+  #run<T>(limits: Limits, run: (waiting: WaitContext) => Promise<T>): Promise<T> {
+    return runWait(this.#client, { label: this.#label }, limits, run)
   }
 }

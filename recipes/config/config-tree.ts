@@ -11,18 +11,18 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import {
-  checkOptionNames,
+  checkOptions,
   checkString,
   encodeValue,
   invalidArgument,
-  type Known,
   messageOf,
+  type OptionTable,
   schemaCheck,
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
-import { trackMethods } from '../core/pending/track-methods.js'
+import { trackMethods } from '../core/scope/track-methods.js'
 import { checkDecodable } from './config.js'
 import { LastValidValue } from './last-valid-value.js'
 
@@ -39,7 +39,7 @@ export interface ConfigTreeOptions<T> {
   readonly default?: T | undefined
 }
 
-const OPTION_NAMES: Known<keyof ConfigTreeOptions<unknown>> = {
+const OPTIONS: OptionTable<ConfigTreeOptions<unknown>> = {
   schema: true,
   codec: true,
   default: true,
@@ -76,7 +76,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
   readonly #codec: ValueCodec<unknown>
 
   static {
-    trackMethods(ConfigTree.prototype, (one) => one.pending, ['set'])
+    trackMethods(ConfigTree.prototype, (one) => one.scope.work, ['set'])
   }
 
   /**
@@ -86,7 +86,7 @@ export class ConfigTree<T> extends LastValidValue<T> {
   constructor(client: Keyspace, prefix: string, options: ConfigTreeOptions<T> = {}) {
     checkClient(client)
     checkName(prefix, 'The prefix of a configuration')
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { schema, codec = json<unknown>() } = options
     checkCodec(codec, ['encode', 'decode'])
     const check = schema === undefined ? (tree: TreeLevel) => tree as T : schemaCheck(schema)

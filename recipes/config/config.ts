@@ -12,23 +12,22 @@ import {
 } from '../../client/index.js'
 import {
   checkFunction,
-  checkOptionNames,
+  checkOptions,
   encodeChange,
   encodeValue,
   KeyedLock,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { copyData } from '../core/cached-values.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient, checkCodec } from '../core/checks/values.js'
 import { hasCode } from '../core/errors.js'
-import type { Owner } from '../core/owner.js'
-import { trackMethods } from '../core/pending/track-methods.js'
-import { findOutage } from '../core/retry/unanswered-requests.js'
-import { REQUEST_NAMES } from '../core/session/options.js'
-import { runOperation } from '../core/waiting/operation.js'
-import { noteResponse, startTimeLimit } from '../core/waiting/run-requests.js'
-import type { WaitContext } from '../core/waiting/wait-context.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
+import { trackMethods } from '../core/scope/track-methods.js'
+import { REQUEST_OPTIONS } from '../core/session/options.js'
+import { limitCall, startTimeLimit } from '../core/waiting/limits.js'
+import { findOutage, noteResponse } from '../core/waiting/responses.js'
+import { runWait, type WaitContext } from '../core/waiting/wait-context.js'
 import { Contention } from '../stm/contention.js'
 import { CallbackTime } from './callback-time.js'
 import { LastValidValue } from './last-valid-value.js'
@@ -41,7 +40,7 @@ export interface ConfigOptions<T> {
   readonly default?: T | undefined
 }
 
-const OPTION_NAMES: Known<keyof ConfigOptions<unknown>> = { codec: true, default: true }
+const OPTIONS: OptionTable<ConfigOptions<unknown>> = { codec: true, default: true }
 
 /** Maximum number of attempts before an update fails with `conflict`. */
 const UPDATE_TRIES_MAX = 64
@@ -66,12 +65,12 @@ const UPDATE_TRIES_MAX = 64
 export class Config<T> extends LastValidValue<T> {
   readonly key: string
   readonly #codec: ValueCodec<T>
-  #leaveOwner: (() => void) | undefined
+  #leaveParent: (() => void) | undefined
   /** The last key-value pair that was valid. */
   readonly #valid: { kv?: KeyValue }
 
   static {
-    trackMethods(Config.prototype, (one) => one.pending, ['set', 'update'])
+    trackMethods(Config.prototype, (one) => one.scope.work, ['set', 'update'])
   }
 
   /**
@@ -82,11 +81,11 @@ export class Config<T> extends LastValidValue<T> {
     client: Keyspace,
     key: string,
     options: ConfigOptions<T> = {},
-    /** @internal */ owner?: Owner,
+    /** @internal */ parent?: CoordinatorScope,
   ) {
     checkClient(client)
     checkName(key, 'The key of a configuration')
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { codec = json<T>() } = options
     checkCodec(codec, ['encode', 'decode'])
     const fallback = 'default' in options ? (options.default as T) : undefined
@@ -102,17 +101,16 @@ export class Config<T> extends LastValidValue<T> {
       if (absent !== undefined) return absent
       throw new ConclaveError('failed-precondition', `The key ${key} does not exist.`)
     }
-    super(client, key, { from: key, to: `${key}\0` }, read, absent)
+    super(client, key, { from: key, to: `${key}\0` }, read, absent, parent)
     this.key = key
     this.#codec = codec
     this.#valid = valid
-    if (owner) this.shareProblems(owner.problems, key)
-    this.#leaveOwner = owner?.add({
+    this.#leaveParent = this.scope.join({
       named: { path: key, recipe: this, options },
       listProblems: () => [this.describeReadRefusal()],
       // A configuration that the program closes counts as read.
       waitUntilReady: (signal) =>
-        this.ready({ signal }).catch((error) => this.#leaveOwner && Promise.reject(error)),
+        this.ready({ signal }).catch((error) => this.#leaveParent && Promise.reject(error)),
       end: () => this.close(),
     })
   }
@@ -120,8 +118,8 @@ export class Config<T> extends LastValidValue<T> {
   /** Stops watching the store. Idempotent. */
   override close(): void {
     super.close()
-    this.#leaveOwner?.()
-    this.#leaveOwner = undefined
+    this.#leaveParent?.()
+    this.#leaveParent = undefined
   }
 
   /**
@@ -160,7 +158,7 @@ export class Config<T> extends LastValidValue<T> {
     options: RequestOptions = {},
   ): Promise<number> {
     checkFunction(change, 'change')
-    checkOptionNames(options, REQUEST_NAMES)
+    checkOptions(options, REQUEST_OPTIONS)
     const { signal, timeoutMs } = options
     let obstacle: string | undefined
     const info = {
@@ -206,7 +204,7 @@ export class Config<T> extends LastValidValue<T> {
     const run = async (waiting: WaitContext) => {
       const silenceMs = client.timeoutMs
       if (timeoutMs === undefined && silenceMs !== undefined) {
-        const getLeftMs = startTimeLimit(client, {})
+        const getLeftMs = startTimeLimit(client, { silenceMs })
         const isIdle = () => isInCallback || (isInLine && !findOutage(client, silenceMs))
         waiting.timeOutWhenDue(silenceMs, () => (isIdle() ? silenceMs : getLeftMs() + callbacks.ms))
       }
@@ -231,7 +229,12 @@ export class Config<T> extends LastValidValue<T> {
       }
     }
     try {
-      return await runOperation(client, info, { signal, timeoutMs }, run)
+      return await runWait(
+        client,
+        info,
+        limitCall(client, { signal, timeoutMs }, Number.POSITIVE_INFINITY),
+        run,
+      )
     } finally {
       callbacks.end()
     }

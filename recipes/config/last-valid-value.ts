@@ -10,8 +10,7 @@ import {
   type RequestOptions,
 } from '../../client/index.js'
 import {
-  checkOptionNames,
-  invalidArgument,
+  checkOptions,
   type Known,
   type Listener,
   messageOf,
@@ -25,10 +24,12 @@ import {
   type FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { Problems } from '../core/problems.js'
-import { REQUEST_NAMES } from '../core/session/options.js'
-import { noteResponse, runRequests } from '../core/waiting/run-requests.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
+import { Scope } from '../core/scope/scope.js'
+import { REQUEST_OPTIONS } from '../core/session/options.js'
+import { limitCall } from '../core/waiting/limits.js'
+import { noteResponse } from '../core/waiting/responses.js'
+import { runWait } from '../core/waiting/wait-context.js'
 
 /** Events that a configuration emits. */
 export interface ConfigEvents<T> {
@@ -100,9 +101,8 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
   #isRelisted = false
   #isClosed = false
   #staleSinceMs: number | undefined
-  #onInvalid: ((error: ConclaveError) => void) | undefined
   /** @internal */
-  protected readonly pending: PendingWork
+  protected readonly scope: Scope
 
   /**
    * @internal
@@ -116,14 +116,15 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     range: Range,
     read: (cache: Cache) => ValidValue<T>,
     fallback: ValidValue<T> | undefined,
+    parent?: CoordinatorScope,
   ) {
     const label = `Reading the configuration ${name}`
     this.client = client
-    this.pending = new PendingWork(client, name)
+    this.scope = new Scope(client, name, parent)
     this.#events = new TypedEvents(
       EVENTS,
       logListenerErrors(client, 'a configuration'),
-      this.pending,
+      this.scope.work,
     )
     this.#read = read
     this.#lastValid = fallback
@@ -182,16 +183,6 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     return this.#failureReporter.problem
   }
 
-  /** @internal Reports invalid values and refused reads to a coordinator. */
-  protected shareProblems(problems: Problems, name: string): void {
-    if (!(problems instanceof Problems))
-      throw invalidArgument('Only a coordinator shares problems.')
-    const isClosed = () => this.#isClosed
-    const lasts = () => !isClosed() && this.#validationError !== undefined
-    this.#failureReporter.share(problems, 'config', name, isClosed)
-    this.#onInvalid = (error) => problems.add('config', name, error, lasts)
-  }
-
   /** Time since the connection was lost, in milliseconds; 0 while connected. */
   get staleForMs(): number {
     return this.#staleSinceMs === undefined ? 0 : this.client.clock.now() - this.#staleSinceMs
@@ -223,17 +214,22 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** @internal Writes a key, unless it has changed since this process read it. Waits for the first read. */
   protected write(key: string, bytes: Uint8Array, options: RequestOptions): Promise<number> {
-    checkOptionNames(options, REQUEST_NAMES)
+    checkOptions(options, REQUEST_OPTIONS)
     const [keys, { signal, timeoutMs }] = [this.storedKeys, options]
     const info = { label: `the write of the configuration ${key}` }
-    return runRequests(this.client, info, { signal, timeoutMs }, async ({ signal }) => {
-      // A cache that is being opened again may bring a value which this process has not seen.
-      const isStale = this.#isLoaded && this.#staleSinceMs !== undefined
-      const seen = isStale ? this.#revision : Number.POSITIVE_INFINITY
-      if (isStale || !this.#isLoaded) await keys.ready({ signal })
-      const modRevision = Math.min(keys.get(key)?.modRevision ?? 0, seen)
-      return this.replace(key, bytes, modRevision, { ...options, signal })
-    })
+    return runWait(
+      this.client,
+      info,
+      limitCall(this.client, { signal, timeoutMs }),
+      async ({ signal }) => {
+        // A cache that is being opened again may bring a value which this process has not seen.
+        const isStale = this.#isLoaded && this.#staleSinceMs !== undefined
+        const seen = isStale ? this.#revision : Number.POSITIVE_INFINITY
+        if (isStale || !this.#isLoaded) await keys.ready({ signal })
+        const modRevision = Math.min(keys.get(key)?.modRevision ?? 0, seen)
+        return this.replace(key, bytes, modRevision, { ...options, signal })
+      },
+    )
   }
 
   /** @internal Writes a key that has this revision, and waits for the read until the signal aborts. */
@@ -263,7 +259,7 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
 
   /** Waits up to 3 s for pending writes and async listeners, and then closes. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.pending.finish()
+    await this.scope.work.finish()
     this.close()
   }
 
@@ -304,7 +300,8 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     } catch (error) {
       this.#validationError = ConclaveError.from(error)
       this.#invalidValueReporter.reportSingleFailure(this.#validationError)
-      this.#onInvalid?.(this.#validationError)
+      const lasts = () => !this.#isClosed && this.#validationError !== undefined
+      this.scope.report('config', this.#validationError, lasts)
       this.#events.emit('invalid', { error: this.#validationError, revision })
       return
     }

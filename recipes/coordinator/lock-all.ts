@@ -1,7 +1,8 @@
 /** Takes several of a coordinator's locks at once. */
 
 import { describeValue, invalidArgument } from '../../client/internal.js'
-import type { Owner } from '../core/owner.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
+import { SessionScope } from '../core/scope/session-scope.js'
 import { MultiLock, type MultiLockHeld } from '../locks/multilock.js'
 import { useLock } from '../locks/use-lock.js'
 import type { Name } from './keys.js'
@@ -17,7 +18,7 @@ const NAMES_MAX = 128
 
 /** Implements `Coordinator.lockAll`. @param toPath returns the path of one lock. */
 export function lockAll<T>(
-  owner: Owner,
+  parent: CoordinatorScope,
   names: readonly Name[],
   toPath: (name: Name) => string,
   work: (locks: HeldLocks) => T | Promise<T>,
@@ -29,7 +30,8 @@ export function lockAll<T>(
     throw invalidArgument(
       `names must be a list of 1 to ${NAMES_MAX} different names, such as ['a', ['order', 7]], not ${Array.isArray(names) ? `of ${distinct.length}` : describeValue(names)}.`,
     )
-  const locks = new MultiLock(owner.getSessions('lock', distinct[0]!), distinct)
+  const scope = new SessionScope(parent.getSessions('lock', distinct[0]!), distinct[0]!, parent)
+  const locks = new MultiLock(parent.client, distinct, {}, scope)
   const call = (all: MultiLockHeld) =>
     work({
       signal: all.signal,
@@ -39,10 +41,5 @@ export function lockAll<T>(
         return all.held
       },
     })
-  return useLock(
-    () => owner.acquire(() => locks.acquire(toLockWait(options))),
-    call,
-    options,
-    owner,
-  )
+  return useLock(scope, () => locks.acquire(toLockWait(options)), call, options)
 }

@@ -1,14 +1,14 @@
 /** The options of `Coordinator.lock`. */
 
 import {
-  checkNotNegative,
-  checkOptionNames,
+  checkBoolean,
+  checkOptions,
   checkPositive,
   invalidArgument,
-  type Known,
+  type OptionTable,
   readProperty,
 } from '../../client/internal.js'
-import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
+import { WAIT_LIMIT_OPTIONS, type WaitLimitOptions } from '../core/waiting/limits.js'
 import { type HandlerTimeoutOptions, LOCK_WAIT_MS } from '../locks/use-lock.js'
 import type { ScopeOptions } from './options.js'
 
@@ -23,10 +23,11 @@ export interface LockOptions extends ScopeOptions, HandlerTimeoutOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const LOCK_NAMES: Known<keyof LockOptions> = {
-  ...WAIT_LIMIT_NAMES,
-  shared: true,
-  handlerTimeoutMs: true,
+/** The checks of the {@link LockOptions}. */
+export const LOCK_OPTIONS: OptionTable<LockOptions> = {
+  ...WAIT_LIMIT_OPTIONS,
+  shared: checkBoolean,
+  handlerTimeoutMs: checkPositive,
 }
 
 /** @throws {ConclaveError} `invalid-argument`. */
@@ -39,10 +40,7 @@ export function checkLockOptions(options: LockOptions): void {
     throw invalidArgument(
       "Unknown option 'timeout'. Use waitMs to limit the wait, or handlerTimeoutMs to limit the callback.",
     )
-  checkOptionNames(options, LOCK_NAMES)
-  if (options.handlerTimeoutMs !== undefined)
-    checkPositive(options.handlerTimeoutMs, 'handlerTimeoutMs')
-  if (options.waitMs !== undefined) checkNotNegative(options.waitMs, 'waitMs')
+  checkOptions(options, LOCK_OPTIONS)
 }
 
 /** Returns the options for `Mutex.acquire`. */

@@ -2,8 +2,8 @@
 
 import { describeValue } from '../../client/internal.js'
 import { Config, type ConfigOptions } from '../config/config.js'
-import type { Owner } from '../core/owner.js'
 import { getRecent } from '../core/recent.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
 import { Topic, type TopicOptions } from '../pubsub/pubsub.js'
 import type { QueueOptions } from '../queue/options.js'
 import { Queue } from '../queue/queue.js'
@@ -17,12 +17,12 @@ const BLOCKS_MAX = 100_000
 
 /** The objects of one coordinator. All methods throw `invalid-argument` for invalid options. */
 export class NamedRecipes {
-  readonly #owner: Owner
+  readonly #scope: CoordinatorScope
   readonly #recent = new Map<string, object>()
   readonly #blocks = new Map<string, object>()
 
-  constructor(owner: Owner) {
-    this.#owner = owner
+  constructor(scope: CoordinatorScope) {
+    this.#scope = scope
   }
 
   /** Each call brings its rate, which may change with a customer's plan. */
@@ -33,7 +33,7 @@ export class NamedRecipes {
     )
     const id = `${path}/${terms}`
     return getRecent(this.#recent, RECENT_MAX, id, () => {
-      const limiter = new RateLimiter(this.#owner.client, path, options, this.#owner)
+      const limiter = new RateLimiter(this.#scope.client, path, options, this.#scope)
       if (blockSize !== undefined && blockSize > 1)
         limiter.shareSpareTokens((own) => getRecent(this.#blocks, BLOCKS_MAX, id, () => own))
       return limiter
@@ -41,32 +41,32 @@ export class NamedRecipes {
   }
 
   getQueue<Out, In, Result>(path: string, options: QueueOptions<Out, In>): Queue<Out, In, Result> {
-    const owner = this.#owner
-    return this.#find('queue', path, options) ?? new Queue(owner.client, path, options, owner)
+    const scope = this.#scope
+    return this.#find('queue', path, options) ?? new Queue(scope.client, path, options, scope)
   }
 
   getConfig<T>(key: string, options: ConfigOptions<T>): Config<T> {
-    const owner = this.#owner
+    const scope = this.#scope
     return (
-      this.#find('configuration', key, options) ?? new Config(owner.client, key, options, owner)
+      this.#find('configuration', key, options) ?? new Config(scope.client, key, options, scope)
     )
   }
 
   /** A topic with options is kept, since later calls rely on them. */
   getTopic<Out, In>(path: string, options: TopicOptions<Out, In>): Topic<Out, In> {
-    const owner = this.#owner
+    const scope = this.#scope
     const kept = this.#find<Topic<Out, In>>('topic', path, options)
     if (kept !== undefined) return kept
-    const create = () => new Topic(owner.client, path, options, owner)
+    const create = () => new Topic(scope.client, path, options, scope)
     if (Object.values(options).every((value) => value === undefined))
       return getRecent(this.#recent, RECENT_MAX, path, create)
     const recipe = create()
-    owner.add({ named: { path, recipe, options } })
+    scope.add({ named: { path, recipe, options } })
     return recipe
   }
 
   #find<T>(noun: string, path: string, options: object): T | undefined {
-    const found = this.#owner.find(path)
+    const found = this.#scope.find(path)
     if (found?.options) checkSameOptions(`The ${noun} '${path}'`, found.options, options)
     return found?.recipe as T | undefined
   }

@@ -11,31 +11,23 @@
  */
 
 import { ConclaveError, type Keyspace, op, type WatchEvent } from '../../client/index.js'
-import {
-  checkOptionNames,
-  checkPositive,
-  getRunningClock,
-  type Known,
-  sleep,
-  type TtlLeases,
-} from '../../client/internal.js'
+import { checkPositive, type OptionTable, sleep, type TtlLeases } from '../../client/internal.js'
 import type { Callback } from '../core/callbacks/callback.js'
+import { commit, commitUntil } from '../core/commits/commit.js'
 import { hasCode, isTransient } from '../core/errors.js'
 import { explainNoRoom, markBacklog, toKeptBacklog } from '../core/no-room.js'
-import type { Owner } from '../core/owner.js'
-import { PendingWork } from '../core/pending/pending-work.js'
 import { onAbort } from '../core/retry/abort.js'
-import { retryUntilAborted, retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import type { Scope } from '../core/scope/scope.js'
 import { toFolder } from '../core/session/lease-groups.js'
-import { runOperation } from '../core/waiting/operation.js'
-import { withTimeLimit } from '../core/waiting/time-limit.js'
-import { retryWhileWaiting, waitForChange } from '../core/waiting/wait-for-change.js'
-import { shareWaitLimit } from '../core/waiting/wait-limit.js'
+import { shareWaitLimit } from '../core/waiting/limits.js'
+import { waitForCluster } from '../core/waiting/time-limit.js'
+import { runWait } from '../core/waiting/wait-context.js'
+import { waitForChange } from '../core/waiting/wait-for-change.js'
 import { isCallerTimeout } from '../core/waiting/wait-timeout.js'
 import { findEnclosingLocks } from '../locks/enclosing-locks.js'
 import type { Lock, Mutex } from '../locks/mutex.js'
 import type { HandlerTimeoutOptions } from '../locks/use-lock.js'
-import { checkLockOptions, toLockWait } from './lock-options.js'
+import { LOCK_OPTIONS, toLockWait } from './lock-options.js'
 import { decodeResult, encodeOmission, encodeResult } from './once-record.js'
 import type { ScopeOptions } from './options.js'
 
@@ -66,13 +58,8 @@ export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
  */
 export interface OnceRun extends Pick<Lock, 'signal' | 'fencingToken' | 'guard'> {}
 
-const ONCE_NAMES: Known<keyof OnceOptions> = {
-  keepMs: true,
-  waitMs: true,
-  signal: true,
-  shared: true,
-  handlerTimeoutMs: true,
-}
+/** The checks of the {@link OnceOptions}. */
+export const ONCE_OPTIONS: OptionTable<OnceOptions> = { keepMs: checkPositive, ...LOCK_OPTIONS }
 
 /** Default wait of a call from its own work, which may be waiting for that call, in milliseconds. */
 const NESTED_WAIT_MS = 10_000
@@ -81,30 +68,22 @@ const STORE_TIMEOUT_MS = 5_000
 /** Delay before a result is offered again to a store that is full, in milliseconds. */
 const NO_SPACE_RETRY_MS = 1_000
 
-/** @throws {ConclaveError} `invalid-argument`. */
-export function checkOnceOptions(options: OnceOptions): void {
-  checkOptionNames(options, ONCE_NAMES)
-  const { keepMs, ...rest } = options
-  checkLockOptions(rest)
-  if (keepMs !== undefined) checkPositive(keepMs, 'keepMs')
-}
-
 /** One call to `once`. */
 export class OnceCall {
-  readonly #owner: Owner
+  readonly #scope: Scope
   readonly #client: Keyspace
   readonly #leases: TtlLeases
   readonly #mutex: Mutex
   readonly #key: string
   readonly #options: OnceOptions
 
-  /** @param key of the result. */
-  constructor(owner: Owner, leases: TtlLeases, mutex: Mutex, key: string, options: OnceOptions) {
-    this.#owner = owner
-    this.#client = owner.client
+  /** @param scope has the key of the result as its name. */
+  constructor(scope: Scope, leases: TtlLeases, mutex: Mutex, options: OnceOptions) {
+    this.#scope = scope
+    this.#client = scope.client
     this.#leases = leases
     this.#mutex = mutex
-    this.#key = key
+    this.#key = scope.name
     this.#options = options
   }
 
@@ -112,9 +91,10 @@ export class OnceCall {
   async run(work: (run: OnceRun) => unknown): Promise<unknown> {
     const found = await this.#getRecordOrLock().catch((error) => this.#rethrow(error))
     if (typeof found === 'string') return decodeResult(this.#key, found)
-    const lock = this.#owner.admit(found)
+    const lock = found
+    lock.ownership.admit(this.#scope)
     lock.reportAs({ kind: 'once', name: this.#key })
-    const callback = lock.retain({ owner: this.#owner, timeoutMs: this.#options.handlerTimeoutMs })
+    const callback = lock.retain({ scope: this.#scope, timeoutMs: this.#options.handlerTimeoutMs })
     const returned = Promise.withResolvers<void>()
     const finished = this.#runAsHolder(lock, callback, work, returned.resolve)
     await Promise.race([finished, returned.promise])
@@ -149,10 +129,10 @@ export class OnceCall {
   }
 
   /** Once the lock is lost, the caller waits for the write only as long as for one request. */
-  #limitAfterLoss(lock: Lock, storing: Promise<unknown>): Promise<unknown> {
-    const { clock, timeoutMs = STORE_TIMEOUT_MS } = this.#client
-    const fail = () => Promise.reject(this.#createDoubtError(lock.signal.reason))
-    return withTimeLimit({ clock: getRunningClock(clock) }, storing, timeoutMs, fail, lock.signal)
+  async #limitAfterLoss(lock: Lock, storing: Promise<unknown>): Promise<unknown> {
+    const { timeoutMs = STORE_TIMEOUT_MS } = this.#client
+    if (await waitForCluster(this.#client, storing, timeoutMs, lock.signal)) return storing
+    throw this.#createDoubtError(lock.signal.reason)
   }
 
   async #getRecordOrLock(): Promise<string | Lock> {
@@ -160,8 +140,9 @@ export class OnceCall {
     const defaultMs = isNested ? NESTED_WAIT_MS : Number.POSITIVE_INFINITY
     const { signal, waitMs } = toLockWait(this.#options, defaultMs)
     const limit = shareWaitLimit(this.#client, waitMs)
-    const pending = new PendingWork(this.#client, this.#key)
-    const { record, revision } = await pending.track(this.#read(signal, limit.forRequest()))
+    const { record, revision } = await this.#scope.work.track(
+      this.#read(signal, limit.forRequest()),
+    )
     const found =
       record ?? (await this.#mutex.tryAcquire({ signal, timeoutMs: limit.forRequest() }))
     if (found !== undefined) return found
@@ -189,7 +170,7 @@ export class OnceCall {
 
   #waitForRecord(afterRevision: number, signal: AbortSignal): Promise<string> {
     const info = { label: `the result '${this.#key}'` }
-    return runOperation(this.#client, info, { signal }, async (waiting) => {
+    return runWait(this.#client, info, { signal }, async (waiting) => {
       let seen = { record: undefined as string | undefined, revision: afterRevision }
       const matters = ({ kv }: WatchEvent) => {
         seen.record = kv.text()
@@ -198,8 +179,7 @@ export class OnceCall {
       const target = { keyOrRange: this.#key, filters: ['no-delete'], matters } as const
       while (seen.record === undefined) {
         await waitForChange(waiting, [target], seen.revision)
-        if (seen.record === undefined)
-          seen = await retryWhileWaiting(waiting, () => this.#read(signal))
+        if (seen.record === undefined) seen = await commit(waiting, () => this.#read(signal))
       }
       return seen.record
     })
@@ -207,7 +187,7 @@ export class OnceCall {
 
   async #readAsHolder(lock: Lock): Promise<string | undefined> {
     const { signal } = lock
-    const record = await retryUntilAborted(this.#client, signal, () => this.#readOrAdmit(signal))
+    const record = await commit({ client: this.#client, signal }, () => this.#readOrAdmit(signal))
     if (record !== undefined) return record
     if (lock.held) await this.#mutex.session.waitUntilCertain()
     if (!lock.held) throw lock.signal.reason
@@ -238,7 +218,7 @@ export class OnceCall {
     for (let record = full, hasWarned = false; ;) {
       try {
         const [put, isOver] = [() => this.#put(lock, record), () => renewalEnded.aborted]
-        const isStored = await retryUntilSettled(this.#client, isOver, put, renewalEnded)
+        const isStored = await commitUntil(this.#client, isOver, put, renewalEnded)
         if (isStored) return record
         const lost = ownership.lose('deleted')
         ownership.session.reportLoss(ownership.work, lost.reason)

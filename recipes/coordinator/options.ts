@@ -6,18 +6,18 @@ import {
   checkBoolean,
   checkNotNegative,
   checkObject,
-  checkOptionNames,
+  checkOptions,
   checkPositiveMs,
   checkString,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import type { ConfigOptions } from '../config/config.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkSessionOptions, DEFAULT_TTL_SECONDS } from '../core/session/options.js'
-import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
-import { JOB_OPTION_NAMES } from '../cron/store/check-job.js'
+import { RELEASE_OPTIONS, type ReleaseOptions } from '../core/session/release-options.js'
+import { JOB_OPTIONS } from '../cron/store/check-job.js'
 import type { CronJob } from '../cron/store/job.js'
 import type { LeaderSelectorOptions } from '../leadership/leader-selector.js'
 import type { SemaphoreOptions } from '../locks/semaphore.js'
@@ -133,43 +133,43 @@ export interface CoordinatorLimiterOptions extends ScopeOptions, RateLimiterOpti
 /** Options for `Coordinator.config`. */
 export interface CoordinatorConfigOptions<T> extends ScopeOptions, ConfigOptions<T> {}
 
-const COORDINATOR_NAMES: Known<keyof CoordinatorOptions> = {
+const COORDINATOR_OPTIONS: OptionTable<CoordinatorOptions> = {
   service: true,
-  instance: true,
-  version: true,
-  prefix: true,
+  instance: checkSegment,
+  version: checkString,
+  prefix: checkName,
   ttlSeconds: true,
   blockedMsMax: true,
-  outageMsMax: true,
-  ...RELEASE_NAMES,
-  closeTimeoutMs: true,
+  outageMsMax: checkNotNegative,
+  ...RELEASE_OPTIONS,
+  closeTimeoutMs: checkPositiveMs,
   discovery: true,
   client: true,
   endpoints: true,
   clientOptions: true,
 }
 
-const DISCOVERY_NAMES: Known<keyof DiscoveryOptions> = {
+const DISCOVERY_OPTIONS: OptionTable<DiscoveryOptions> = {
   policy: true,
   protectThreshold: true,
   protectMs: true,
   blockedMsMax: true,
 }
 
-export const LEAD_NAMES: Known<keyof LeadOptions> = {
+export const LEAD_OPTIONS: OptionTable<LeadOptions> = {
   shared: true,
   stopTimeoutMs: true,
   backoffMinMs: true,
   backoffMaxMs: true,
 }
 
-export const SCHEDULE_NAMES: Known<keyof JobOptions> = {
+export const SCHEDULE_OPTIONS: OptionTable<JobOptions> = {
   shared: true,
   firstRun: true,
-  ...JOB_OPTION_NAMES,
+  ...JOB_OPTIONS,
 }
 
-export const QUEUE_NAMES: Known<keyof CoordinatorQueueOptions<unknown>> = {
+export const QUEUE_OPTIONS: OptionTable<CoordinatorQueueOptions<unknown>> = {
   codec: true,
   lengthMax: true,
   dedupSeconds: true,
@@ -180,12 +180,12 @@ export const QUEUE_NAMES: Known<keyof CoordinatorQueueOptions<unknown>> = {
   backoffMs: true,
 }
 
-export const SEMAPHORE_NAMES: Known<keyof CoordinatorSemaphoreOptions> = {
+export const SEMAPHORE_OPTIONS: OptionTable<CoordinatorSemaphoreOptions> = {
   shared: true,
   limit: true,
 }
 
-export const LIMITER_NAMES: Known<keyof CoordinatorLimiterOptions> = {
+export const LIMITER_OPTIONS: OptionTable<CoordinatorLimiterOptions> = {
   shared: true,
   limit: true,
   intervalMs: true,
@@ -195,27 +195,22 @@ export const LIMITER_NAMES: Known<keyof CoordinatorLimiterOptions> = {
   failOpen: true,
 }
 
-export const CONFIG_NAMES: Known<keyof CoordinatorConfigOptions<unknown>> = {
+export const CONFIG_OPTIONS: OptionTable<CoordinatorConfigOptions<unknown>> = {
   shared: true,
   codec: true,
   default: true,
 }
 
-export const TOPIC_NAMES: Known<keyof TopicOptions<unknown>> = { codec: true, retention: true }
+export const TOPIC_OPTIONS: OptionTable<TopicOptions<unknown>> = { codec: true, retention: true }
 
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkCoordinatorOptions(options: CoordinatorOptions): void {
   checkObject(options, 'The options of a coordinator', "{ service: 'orders' }")
-  checkOptionNames(options, COORDINATOR_NAMES)
-  const { service, instance, version, prefix, closeTimeoutMs, client, clientOptions } = options
+  checkOptions(options, COORDINATOR_OPTIONS)
+  const { service, client, clientOptions } = options
   checkSegment(service, 'service')
   if (service.startsWith('@'))
     throw invalidArgument(`service must not start with '@': '${service}'.`)
-  if (instance !== undefined) checkSegment(instance, 'instance')
-  if (version !== undefined) checkString(version, 'version')
-  if (prefix !== undefined) checkName(prefix, 'prefix')
-  if (closeTimeoutMs !== undefined) checkPositiveMs(closeTimeoutMs, 'closeTimeoutMs')
-  if (options.outageMsMax !== undefined) checkNotNegative(options.outageMsMax, 'outageMsMax')
   if (clientOptions !== undefined) checkObject(clientOptions, 'clientOptions', '{ tls }')
   checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
   if (options.discovery !== undefined) checkDiscoveryOptions(options.discovery)
@@ -228,7 +223,7 @@ export function checkCoordinatorOptions(options: CoordinatorOptions): void {
 
 function checkDiscoveryOptions(options: DiscoveryOptions): void {
   checkObject(options, 'discovery', "{ policy: 'least-pending' }")
-  checkOptionNames(options, DISCOVERY_NAMES)
+  checkOptions(options, DISCOVERY_OPTIONS)
   resolveProtection(options)
   if (options.policy !== undefined) createPolicy(options.policy)
   if (options.blockedMsMax !== undefined)

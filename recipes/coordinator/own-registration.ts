@@ -2,15 +2,15 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
-  checkOptionalFunction,
-  checkOptionNames,
+  checkFunction,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { checkSegment } from '../core/checks/names.js'
 import { hasCode } from '../core/errors.js'
-import type { Owner } from '../core/owner.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import { checkFromStart, type HealthCheckOptions, resolveCheckRules } from '../registry/health.js'
 import type { Instance, NewInstance } from '../registry/instance.js'
@@ -65,17 +65,17 @@ export interface RegisterOptions extends Pick<NewInstance, 'weight' | 'metadata'
   readonly idle?: (() => unknown) | undefined
 }
 
-const REGISTER_NAMES: Known<keyof RegisterOptions> = {
-  name: true,
+const REGISTER_OPTIONS: OptionTable<RegisterOptions> = {
+  name: checkSegment,
   port: true,
   server: true,
   address: true,
   protocol: true,
   weight: true,
   metadata: true,
-  health: true,
+  health: checkFunction,
   healthOptions: true,
-  idle: true,
+  idle: checkFunction,
 }
 
 const LISTEN_TIMEOUT_MS = 5_000
@@ -84,12 +84,9 @@ const FIRST_CHECK_MS = 250
 
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkRegisterOptions(options: RegisterOptions): void {
-  checkOptionNames(options, REGISTER_NAMES)
-  const { port, server, health, healthOptions = {}, idle } = options
-  if (options.name !== undefined) checkSegment(options.name, 'name')
-  checkOptionalFunction(health, 'health')
+  checkOptions(options, REGISTER_OPTIONS)
+  const { port, server, healthOptions = {} } = options
   resolveCheckRules(healthOptions)
-  checkOptionalFunction(idle, 'idle')
   if (server === undefined && port === undefined)
     throw invalidArgument('register() needs the option port or server.')
   if (server !== undefined && typeof server?.address !== 'function')
@@ -134,14 +131,14 @@ export function explainRefusal(error: unknown, prefix: string): unknown {
 
 /** Starts the option `health`, and waits briefly for its first result. */
 export async function startHealthCheck(
-  owner: Owner,
+  scope: CoordinatorScope,
   registration: Registration,
   { health, healthOptions }: RegisterOptions,
 ): Promise<void> {
   if (health === undefined) return
   const checked = new Promise<void>((resolve) => {
     const checks = checkFromStart(registration, health, healthOptions, resolve)
-    owner.add({ leave: () => checks.close() })
+    scope.add({ leave: () => checks.close() })
   })
-  await waitAtMost(owner.client, checked, FIRST_CHECK_MS)
+  await waitAtMost(scope.client, checked, FIRST_CHECK_MS)
 }

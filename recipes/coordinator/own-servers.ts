@@ -1,7 +1,7 @@
 /** Shuts down the servers of this process when its coordinator closes. */
 
 import type { Keyspace } from '../../client/index.js'
-import type { Owner } from '../core/owner.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import { ServerConnections } from './host/server-connections.js'
 import type { ClosableServer, RegisterOptions } from './own-registration.js'
@@ -11,7 +11,7 @@ const IDLE_CHECK_MS = 50
 
 /** The servers of one coordinator. */
 export class OwnServers {
-  readonly #owner: Owner
+  readonly #scope: CoordinatorScope
   readonly #client: Keyspace
   readonly #connections = new Map<unknown, ServerConnections | undefined>()
   /** A server can be registered under several names. */
@@ -19,10 +19,10 @@ export class OwnServers {
   /** How many of the options `idle` have not settled. Undefined without that option. */
   #busyCount: number | undefined
 
-  constructor(owner: Owner) {
-    this.#owner = owner
-    this.#client = owner.client
-    owner.add({ leave: () => this.#startClosing(), end: () => this.#end() })
+  constructor(scope: CoordinatorScope) {
+    this.#scope = scope
+    this.#client = scope.client
+    scope.add({ leave: () => this.#startClosing(), end: () => this.#end() })
   }
 
   /** Whether a request may be running. A server that is not one of Node's does not show that. */
@@ -41,7 +41,7 @@ export class OwnServers {
     if (server !== undefined && !this.#registered.has(server)) {
       this.#registered.add(server)
       this.track(server)
-      this.#owner.add({ drain: (drainMs) => this.#drain(server, drainMs) })
+      this.#scope.add({ drain: (drainMs) => this.#drain(server, drainMs) })
     }
     if (idle === undefined) return
     this.#busyCount = (this.#busyCount ?? 0) + 1
@@ -52,7 +52,7 @@ export class OwnServers {
         this.#busyCount!--
       }
     }
-    this.#owner.add({ drain })
+    this.#scope.add({ drain })
   }
 
   /** Stops a server whose registration has come after the start of closing. */

@@ -4,7 +4,7 @@
  * The role of a service covers that folder in every version, and no name of `once` contains `@`.
  */
 
-import { PROBLEM_KINDS, type Problem } from '../core/problems.js'
+import { PROBLEM_KINDS, type Problem } from '../core/scope/problems.js'
 import { hideOldSecrets, markHidden } from '../core/stored-secrets.js'
 
 /** Upper bound on the problems of one instance. */

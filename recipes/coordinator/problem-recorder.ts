@@ -1,17 +1,12 @@
 /** Stores the problems of a coordinator's background work while they last, for people to see. */
 
 import type { Keyspace } from '../../client/index.js'
-import {
-  computeBackoffMs,
-  LeasePool,
-  runInCleanContext,
-  sleepInBackground,
-} from '../../client/internal.js'
+import { computeBackoffMs, LeasePool } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
-import type { Owner } from '../core/owner.js'
-import type { Problem, Problems } from '../core/problems.js'
-import { waitAtMost } from '../core/waiting/time-limit.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
+import type { Problem, Problems } from '../core/scope/problems.js'
 import { encodeProblems, toProblemFolder } from './problem-record.js'
+import { RecordWriter } from './record-writer.js'
 
 /** The record of a process that has died expires after 30 to 60 s. */
 const LEASE_TERMS = { keepMs: 30_000, openMs: 30_000 }
@@ -19,10 +14,8 @@ const LEASE_TERMS = { keepMs: 30_000, openMs: 30_000 }
 const REFRESH_MS = 15_000
 /** The time between two looks at the problems doubles from the first to the second. */
 const INTERVAL_MS = { minMs: 250, maxMs: 4_000 }
-/** Upper bound on the time that closing waits for the deletion, in milliseconds. */
-const CLOSE_MS_MAX = 500
 
-/** Sends nothing while there is no problem. Its timers do not keep the process alive. */
+/** Sends nothing while there is no problem. */
 export class ProblemRecorder {
   readonly #client: Keyspace
   readonly #problems: Problems
@@ -31,37 +24,30 @@ export class ProblemRecorder {
   /** The value in the store: empty if there is none, and undefined if that is unknown. */
   #stored: string | undefined = ''
   #writtenAtMs = 0
-  #writing: Promise<void> | undefined
-  #isFollowing = false
-  #isClosed = false
+  readonly #writer: RecordWriter
+  /** The number of looks since a problem has appeared. */
+  #looks = 0
 
   /** @param scope `<prefix>/once/<service>`. */
-  constructor({ client, problems }: Owner, scope: string, instance: string) {
+  constructor({ client, problems }: CoordinatorScope, scope: string, instance: string) {
     this.#client = client
     this.#problems = problems
     this.#key = toProblemFolder(scope) + instance
     this.#leases = new LeasePool(client, LEASE_TERMS)
-    problems.onAdded = () => this.#isFollowing || runInCleanContext(() => this.#follow())
+    this.#writer = new RecordWriter(client, () => this.#look())
+    problems.onAdded = () => this.#writer.writeAfter(INTERVAL_MS.minMs)
   }
 
   /** Deletes the record, for at most 500 ms and `leftMs` milliseconds. Never rejects. */
-  async close(leftMs: number): Promise<void> {
-    this.#isClosed = true
-    if (this.#writing === undefined || leftMs <= 0 || this.#client.closed) return
-    const deleting = this.#writing.then(() => this.#write(''))
-    await waitAtMost(this.#client, deleting, Math.min(leftMs, CLOSE_MS_MAX))
+  close(leftMs: number): Promise<void> {
+    return this.#writer.close(leftMs, () => this.#write(''))
   }
 
-  async #follow(): Promise<void> {
-    this.#isFollowing = true
-    for (let looks = 0; this.#isFollowing; looks++) {
-      await sleepInBackground(this.#client.clock, computeBackoffMs(INTERVAL_MS, looks))
-      if (this.#isClosed || this.#client.closed) return
-      this.#writing = this.#write(encodeProblems(rank(this.#problems.list())))
-      await this.#writing
-      const isGone = this.#stored === '' || this.#ageMs > LEASE_TERMS.keepMs + LEASE_TERMS.openMs
-      this.#isFollowing = !isGone || !this.#problems.isEmpty
-    }
+  async #look(): Promise<number | undefined> {
+    await this.#write(encodeProblems(rank(this.#problems.list())))
+    const isGone = this.#stored === '' || this.#ageMs > LEASE_TERMS.keepMs + LEASE_TERMS.openMs
+    this.#looks = isGone && this.#problems.isEmpty ? 0 : this.#looks + 1
+    return this.#looks === 0 ? undefined : computeBackoffMs(INTERVAL_MS, this.#looks)
   }
 
   get #ageMs(): number {

@@ -2,12 +2,12 @@
 
 import {
   checkNotNegative,
-  checkOptionNames,
+  checkOptions,
   checkSignal,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { checkSegment } from '../core/checks/names.js'
-import { runOperation } from '../core/waiting/operation.js'
+import { runWait } from '../core/waiting/wait-context.js'
 import { HttpServices } from '../registry/http-services.js'
 import { hostPort, type Instance } from '../registry/instance.js'
 import { InstancePicker, LOAD_MS, type Target } from '../registry/instance-picker.js'
@@ -32,7 +32,11 @@ export interface ResolvedInstance extends Instance {
   readonly url: string
 }
 
-const RESOLVE_NAMES: Known<keyof ResolveOptions> = { waitMs: true, key: true, signal: true }
+const RESOLVE_OPTIONS: OptionTable<ResolveOptions> = {
+  waitMs: checkNotNegative,
+  key: true,
+  signal: checkSignal,
+}
 
 /** Default time that a call waits for an instance, in milliseconds. */
 export const WAIT_MS = 10_000
@@ -65,13 +69,11 @@ export class ServiceLookup {
   /** See `Coordinator.resolve`. */
   async resolve(name: string, options: ResolveOptions): Promise<ResolvedInstance> {
     checkSegment(name, 'service')
-    checkOptionNames(options, RESOLVE_NAMES)
+    checkOptions(options, RESOLVE_OPTIONS)
     const { waitMs = WAIT_MS, key, signal } = options
-    checkNotNegative(waitMs, 'waitMs')
-    checkSignal(signal)
     const info = { label: `an instance of '${name}'` }
     const getKey = (service: Service) => chooseKey(service, this.#options, key)
-    const instance = await runOperation(this.#registry.client, info, { signal }, (waiting) => {
+    const instance = await runWait(this.#registry.client, info, { signal }, (waiting) => {
       const picking = { name, isHost: false, waitMs, signal: waiting.signal, getKey }
       return waiting.race(new InstancePicker(this.#used, picking).useNext(releaseTarget), 0)
     })

@@ -1,29 +1,27 @@
 /** Stores that a service exists and that this instance runs, for people to see. */
 
-import { compare, type Op, op, type Timer } from '../../client/index.js'
-import { computeBackoffMs, runInCleanContext } from '../../client/internal.js'
+import { compare, type Op, op } from '../../client/index.js'
+import { computeBackoffMs } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
-import type { Owner } from '../core/owner.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
 import type { Session } from '../core/session/session.js'
 import type { SessionSource } from '../core/session/source.js'
-import { waitAtMost } from '../core/waiting/time-limit.js'
 import type { Registration } from '../registry/registration.js'
 import type { CoordinatorKeys } from './keys.js'
+import { RecordWriter } from './record-writer.js'
 import { type InstanceRecord, ServiceKeys } from './service-record.js'
 
 /** The time before a failed write is repeated doubles from the first to the second. */
 const RETRY_MS = { minMs: 1_000, maxMs: 60_000 }
-/** Upper bound on the time that closing waits for the last write, in milliseconds. */
-const CLOSE_MS_MAX = 500
 /** Upper bound on the operations or comparisons of one transaction. etcd allows 128. */
 const OPERATIONS_MAX = 100
 
 /**
  * Sends nothing until the coordinator registers, leads, schedules or consumes. It then writes once
- * for each new fact and each new session. No work waits for a write, or fails with it.
+ * for each new fact and each new session.
  */
 export class ServiceRecorder {
-  readonly #owner: Owner
+  readonly #scope: CoordinatorScope
   readonly #sessions: SessionSource
   readonly #keys: ServiceKeys
   /** The prefix of the registry. */
@@ -36,33 +34,37 @@ export class ServiceRecorder {
   readonly #closing = new AbortController()
   /** The session of the last write. */
   #session: Session | undefined
-  #writing: Promise<void> | undefined
+  readonly #writer: RecordWriter
   #hasHadOwnName = false
-  #isQueued = false
   #failures = 0
-  #retry: Timer | undefined
 
   /** @param sessions their `owner` is the instance. */
-  constructor(owner: Owner, sessions: SessionSource, keys: CoordinatorKeys, version: string) {
-    this.#owner = owner
+  constructor(
+    scope: CoordinatorScope,
+    sessions: SessionSource,
+    keys: CoordinatorKeys,
+    version: string,
+  ) {
+    this.#scope = scope
     this.#sessions = sessions
-    this.#keys = new ServiceKeys(`${keys.once}/${owner.service}`)
+    this.#keys = new ServiceKeys(`${keys.once}/${scope.service}`)
     this.#registry = keys.services
     this.#version = version
-    owner.onWork = (recipe) => {
-      if (this.#recipes.has(recipe) || owner.hasReached('draining')) return
+    this.#writer = new RecordWriter(scope.client, () => this.#write())
+    scope.onWork = (recipe) => {
+      if (this.#recipes.has(recipe) || scope.refuses('background')) return
       this.#recipes.add(recipe)
       this.#queue()
     }
-    owner.add({ waitUntilReady: async () => this.#writing, release: () => this.#close() })
+    scope.add({ waitUntilReady: async () => this.#writer.writing, release: () => this.#close() })
   }
 
   /** Stores the name of a registration, and withdraws it if the program closes that and runs on. */
   follow(registration: Registration): void {
     const { name } = registration.instance
-    this.#hasHadOwnName ||= name === this.#owner.service
+    this.#hasHadOwnName ||= name === this.#scope.service
     const change = (how: 'add' | 'delete') => () => {
-      if (this.#owner.hasReached('draining')) return
+      if (this.#scope.refuses('background')) return
       this.#addresses[how](name)
       this.#changed.add(name)
       this.#queue()
@@ -77,21 +79,12 @@ export class ServiceRecorder {
     return this.#keys.instances + this.#sessions.owner
   }
 
-  readonly #queue = (): void => {
-    if (this.#isQueued || this.#closing.signal.aborted || this.#owner.client.closed) return
-    this.#isQueued = true
-    this.#writing = runInCleanContext(() =>
-      Promise.resolve(this.#writing).then(() => this.#write()),
-    )
-  }
+  readonly #queue = (): void => this.#writer.writeNow()
 
-  async #write(): Promise<void> {
-    const { client } = this.#owner
-    this.#retry?.cancel()
+  /** Returns the time until a retry, in milliseconds. */
+  async #write(): Promise<number | undefined> {
     try {
-      const session = await this.#sessions.get({ signal: this.#closing.signal }).finally(() => {
-        this.#isQueued = false
-      })
+      const session = await this.#sessions.get({ signal: this.#closing.signal })
       if (session !== this.#session) {
         session.onLost(this.#queue)
         // The service may have been forgotten since the last session.
@@ -102,10 +95,9 @@ export class ServiceRecorder {
       const own = op.put(this.#key, JSON.stringify(record), { lease: session.id })
       await this.#storeChanges([own, op.put(this.#keys.closed, 'false')], session.signal)
       this.#failures = 0
+      return undefined
     } catch {
-      if (this.#closing.signal.aborted) return
-      this.#retry = client.clock.after(computeBackoffMs(RETRY_MS, this.#failures++), this.#queue)
-      this.#retry.release?.()
+      return computeBackoffMs(RETRY_MS, this.#failures++)
     }
   }
 
@@ -118,7 +110,7 @@ export class ServiceRecorder {
     const [writes, withdrawn] = [[...first, ...puts], names.filter((name) => !isKept(name))]
     try {
       while (writes.length > 0)
-        await this.#owner.client
+        await this.#scope.client
           .txn()
           .then(...writes.splice(0, OPERATIONS_MAX))
           .commit({ signal })
@@ -139,7 +131,7 @@ export class ServiceRecorder {
    * registers after the read stores the name again. Other services keep records of their own.
    */
   async #withdraw(name: string, signal: AbortSignal): Promise<void> {
-    const { client } = this.#owner
+    const { client } = this.#scope
     const [prefix, key] = [`${this.#registry}/${name}/`, this.#keys.addresses + name]
     const options = { keysOnly: true, limit: OPERATIONS_MAX, signal }
     const { kvs, revision } = await client.kv.getAll({ prefix }, options)
@@ -154,22 +146,17 @@ export class ServiceRecorder {
       .commit({ signal })
   }
 
-  async #close(): Promise<void> {
-    const { client } = this.#owner
+  #close(): Promise<void> {
     this.#closing.abort()
-    this.#retry?.cancel()
-    if (this.#session === undefined || client.closed) return
-    const ended = new AbortController()
-    const leaving = this.#writing!.then(() => this.#leave(ended.signal)).catch(() => {})
-    await waitAtMost(client, leaving, CLOSE_MS_MAX)
-    ended.abort()
+    const leftMs = this.#session === undefined ? 0 : Number.POSITIVE_INFINITY
+    return this.#writer.close(leftMs, (closed) => this.#leave(closed))
   }
 
   /** One transaction, so that exactly one of the instances that close together is the last. */
   async #leave(signal: AbortSignal): Promise<void> {
     // The service has had an address, even if the program has closed that registration first.
-    if (this.#hasHadOwnName && !this.#addresses.has(this.#owner.service))
-      for (const names of [this.#addresses, this.#changed]) names.add(this.#owner.service)
+    if (this.#hasHadOwnName && !this.#addresses.has(this.#scope.service))
+      for (const names of [this.#addresses, this.#changed]) names.add(this.#scope.service)
     await this.#storeChanges([], signal)
     const [key, { addresses, instances, closed }] = [this.#key, this.#keys]
     const isAbsent = (keys: Parameters<typeof compare>[0]) => compare(keys).createRevision('=', 0)
@@ -182,7 +169,7 @@ export class ServiceRecorder {
       { from: instances, to: key },
       { from: `${key}\0`, to: `${instances.slice(0, -1)}0` },
     ]
-    await this.#owner.client
+    await this.#scope.client
       .txn()
       // The key may have expired, or a successor with the same name may have taken it.
       .if(compare(key).lease('=', this.#session!.id))

@@ -2,11 +2,11 @@
 
 import { type Client, ConclaveError } from '../../client/index.js'
 import { messageOf } from '../../client/internal.js'
+import { commitShared } from '../core/commits/commit.js'
 import { isTransient } from '../core/errors.js'
-import { resendWithinTimeout } from '../core/waiting/longer-timeout.js'
-import { runOperation } from '../core/waiting/operation.js'
+import { limitCall, type WaitOptions, withClientTimeout } from '../core/waiting/limits.js'
 import { waitForCluster } from '../core/waiting/time-limit.js'
-import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
+import { runWait } from '../core/waiting/wait-context.js'
 import { isCallerTimeout } from '../core/waiting/wait-timeout.js'
 
 /** How long a start waits for the cluster before the program goes on, in milliseconds. */
@@ -69,12 +69,12 @@ export class Startup {
     options: WaitOptions,
     probe: (signal: AbortSignal) => Promise<unknown>,
   ): Promise<void> {
-    const limited = withClientTimeout(this.#client, options)
+    const limited = limitCall(this.#client, withClientTimeout(this.#client, options))
     try {
-      await runOperation(this.#client, { label: 'the cluster' }, limited, (waiting) =>
+      await runWait(this.#client, { label: 'the cluster' }, limited, (waiting) =>
         waiting.race(
           Promise.all([
-            resendWithinTimeout(waiting, options, () => probe(waiting.signal)),
+            commitShared(waiting, options, () => probe(waiting.signal)),
             ...this.#pending.keys(),
           ]),
           0,

@@ -16,17 +16,13 @@ import {
 } from '../../client/internal.js'
 import { isTransient } from './errors.js'
 import { formatFailure, recordFailure } from './failure-record.js'
-import type { Problem, Problems } from './problems.js'
+import { LimitedLog } from './limited-log.js'
 
 /**
  * How long a transient failure must last before it is logged, in milliseconds. Longer than the
  * cluster takes to elect a leader.
  */
 const LOG_DELAY_MS = 4_000
-/** Minimum time between two log lines about the same problem, in milliseconds. */
-const LOG_REPEAT_INTERVAL_MS = 60_000
-/** Upper bound on the number of problems whose last log time is remembered. */
-const PROBLEMS_MAX = 16
 /** A retry that has not failed within this time counts as a success, in milliseconds. */
 const RETRY_PROVEN_MS = 1_000
 
@@ -61,14 +57,15 @@ export function createEmittingListener(
 
 /** Tracks the failures of one piece of background work. */
 export class FailureReporter {
+  /** Called with each failure that is no outage. */
+  onRefusal: ((error: Error) => void) | undefined
   readonly #client: Keyspace
   readonly #label: string
   readonly #listeners = new Set<FailureListener>()
   /** The last failure, until the work recovers. */
   #error: Error | undefined
   #failedSinceMs = 0
-  /** Time of the last log line about each problem: an error code, or `outage`. */
-  readonly #loggedAtMs = new Map<string, number>()
+  #limitedLog: LimitedLog | undefined
   /** Whether the current failure has been logged. */
   #isLogged = false
   #timer: Timer | undefined
@@ -94,21 +91,6 @@ export class FailureReporter {
       refusal && refusal.untilMs > this.#client.clock.now() ? refusal.error : this.#error
     if (error === undefined || isTransient(error)) return undefined
     return `${this.#label} failed: ${describeReason(error)}`
-  }
-
-  /** Adds each {@link problem} to a coordinator's, until it ends or `isClosed` returns true. */
-  share(
-    problems: Problems | undefined,
-    kind: Problem['kind'],
-    name: string,
-    isClosed: () => boolean,
-  ) {
-    const lasts = () => !isClosed() && this.problem !== undefined
-    const onFailure = (error: Error) => {
-      if (!isTransient(error) && lasts()) problems?.add(kind, name, error, lasts)
-      return false
-    }
-    if (problems) this.addListener({ onFailure })
   }
 
   /** Adds a listener, and reports the current failure to it. Returns a function that removes it. */
@@ -191,6 +173,7 @@ export class FailureReporter {
   }
 
   #notifyListeners(thrown: unknown): boolean {
+    if (!isTransient(thrown)) this.onRefusal?.(thrown as Error)
     return [...this.#listeners]
       .map((listener) => listener.onFailure(thrown as Error))
       .includes(true)
@@ -200,17 +183,16 @@ export class FailureReporter {
    * Logs a failure. Returns false if the same problem was logged recently, or the client is closed.
    */
   #log(error: Error): boolean {
-    if (this.#client.closed) return false
     const code = messageOf(readProperty(error, 'code') ?? readProperty(error, 'name'))
     // One outage causes errors with several codes.
     const problem = isTransient(error) ? 'outage' : code
-    const nowMs = this.#client.clock.now()
-    const lastMs = this.#loggedAtMs.get(problem) ?? Number.NEGATIVE_INFINITY
-    if (nowMs - lastMs < LOG_REPEAT_INTERVAL_MS) return false
-    if (this.#loggedAtMs.size >= PROBLEMS_MAX) this.#loggedAtMs.clear()
-    this.#loggedAtMs.set(problem, nowMs)
-    this.#client.log?.warn(`${this.#label} failed: ${describeReason(error)}`, { code })
-    return true
+    this.#limitedLog ??= new LimitedLog(this.#client)
+    return this.#limitedLog.warn(
+      code,
+      '',
+      `${this.#label} failed: ${describeReason(error)}`,
+      problem,
+    )
   }
 }
 
@@ -243,12 +225,11 @@ const connectionReporters = new WeakMap<Keyspace, FailureReporter>()
 
 /** Returns the reporter for outages, which all recipes on a client share. */
 export function getConnectionReporter(client: Keyspace): FailureReporter {
-  let reporter = connectionReporters.get(client)
-  if (reporter === undefined) {
-    reporter = new FailureReporter(client, 'The connection to the cluster')
-    connectionReporters.set(client, reporter)
-  }
-  return reporter
+  return connectionReporters.getOrInsertComputed(client, createConnectionReporter)
+}
+
+function createConnectionReporter(client: Keyspace): FailureReporter {
+  return new FailureReporter(client, 'The connection to the cluster')
 }
 
 /**

@@ -27,25 +27,30 @@ export class LimitedLog {
 
   /** Returns the log that the recipes of a client share. */
   static of(client: Keyspace): LimitedLog {
-    if (!logs.has(client)) logs.set(client, new LimitedLog(client))
-    return logs.get(client)!
+    return logs.getOrInsertComputed(client, () => new LimitedLog(client))
   }
 
-  /** Logs a line, unless one with this code and subject was logged recently. */
-  warn(code: string, subject: string, text: string): void {
+  /**
+   * Logs a line, unless one about the same problem was logged recently. Returns whether it has.
+   *
+   * @param problem default: the code and the subject.
+   */
+  warn(code: string, subject: string, text: string, problem = `${code} ${subject}`): boolean {
     const nowMs = this.#client.clock.now()
-    for (const [problem, atMs] of this.#loggedAtMs)
-      if (nowMs - atMs >= INTERVAL_MS) this.#loggedAtMs.delete(problem)
-    const problem = `${code} ${subject}`
-    if (this.#loggedAtMs.has(problem)) return
+    for (const [logged, atMs] of this.#loggedAtMs)
+      if (nowMs - atMs >= INTERVAL_MS) this.#loggedAtMs.delete(logged)
+    if (this.#client.closed || this.#loggedAtMs.has(problem)) return false
     if (this.#loggedAtMs.size < PROBLEMS_MAX) {
       this.#loggedAtMs.set(problem, nowMs)
       this.write(code, text)
-    } else if (nowMs - this.#overflowedAtMs >= INTERVAL_MS) {
+      return true
+    }
+    if (nowMs - this.#overflowedAtMs >= INTERVAL_MS) {
       this.#overflowedAtMs = nowMs
       const limit = `More than ${PROBLEMS_MAX} problems in a minute; the others are not logged.`
       this.write('too-many-problems', limit + this.#advice)
     }
+    return false
   }
 
   /** Logs a line without any limit. */

@@ -9,12 +9,16 @@ import {
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
+import { commitUntil, mayResend } from '../core/commits/commit.js'
 import { CallMerger } from '../core/merging/call-merger.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
-import { hasLongerTimeout, mayResend } from '../core/waiting/longer-timeout.js'
+import { Scope } from '../core/scope/scope.js'
+import {
+  hasLongerTimeout,
+  limitCall,
+  type WaitOptions,
+  withClientTimeout,
+} from '../core/waiting/limits.js'
 import { type PendingRequest, RequestQueue } from '../core/waiting/request-queue.js'
-import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /**
@@ -76,7 +80,7 @@ export class Counter {
   readonly #label: string
   readonly #atomicValue: AtomicValue
   readonly #pendingChanges: RequestQueue<ChangeRequest, number>
-  readonly #pending: PendingWork
+  readonly #scope: Scope
 
   /**
    * Creates the counter without sending anything.
@@ -92,7 +96,7 @@ export class Counter {
     this.#label = `The counter '${name}'`
     this.#atomicValue = new AtomicValue(client, `${name}/value`, this.#label, `${name}/marks`)
     this.#pendingChanges = new RequestQueue(client, this.#label)
-    this.#pending = new PendingWork(client, name)
+    this.#scope = new Scope(client, name)
   }
 
   /**
@@ -119,7 +123,7 @@ export class Counter {
 
   /** Returns the value; 0 if the counter has never been used. */
   async get(options: RequestOptions = {}): Promise<number> {
-    return this.#parseNumber(await this.#pending.track(this.#atomicValue.read(options)))
+    return this.#parseNumber(await this.#scope.work.track(this.#atomicValue.read(options)))
   }
 
   /**
@@ -154,9 +158,9 @@ export class Counter {
   #change(change: Change, options: WaitOptions): Promise<number> {
     const wait = withClientTimeout(this.client, options)
     const request = { hasLongerTimeout: hasLongerTimeout(this.client, wait), ...change }
-    const before = this.#pendingChanges.enqueue(request, wait)
+    const before = this.#pendingChanges.enqueue(request, limitCall(this.client, wait))
     void Counter.#batches.add(this.client, this.name, this)
-    return this.#pending.track(before)
+    return this.#scope.work.track(before)
   }
 
   /** Applies the waiting changes of these objects in one write. Never rejects. */
@@ -170,7 +174,7 @@ export class Counter {
         else pending.reject(failure)
       return listWaiting().length === 0
     }
-    await retryUntilSettled(this.client, shouldStop, () => this.#write(listWaiting))
+    await commitUntil(this.client, shouldStop, () => this.#write(listWaiting))
   }
 
   /** Writes the changes, and settles their calls unless the write fails. */

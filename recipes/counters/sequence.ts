@@ -3,18 +3,19 @@
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
   checkInteger,
-  checkOptionNames,
+  checkOptions,
   describeValue,
+  integerFrom,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
+import { commitUntil } from '../core/commits/commit.js'
 import { CallMerger } from '../core/merging/call-merger.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { Scope } from '../core/scope/scope.js'
+import { limitCall, type WaitOptions, withClientTimeout } from '../core/waiting/limits.js'
 import { RequestQueue } from '../core/waiting/request-queue.js'
-import { type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
 import { AtomicValue, type AtomicValueState, parseStoredNumber } from './atomic-value.js'
 
 /** Options for a {@link Sequence}. */
@@ -25,10 +26,10 @@ export interface SequenceOptions {
   readonly first?: number | undefined
 }
 
-const OPTION_NAMES: Known<keyof SequenceOptions> = { blockSize: true, first: true }
-
 /** Upper bound on how many numbers one call can request. */
 const COUNT_MAX = 1e9
+
+const OPTIONS: OptionTable<SequenceOptions> = { blockSize: integerFrom(1, COUNT_MAX), first: true }
 
 /** An object's request for a block of numbers. */
 interface Claim {
@@ -75,7 +76,7 @@ export class Sequence {
   #blockStart = Number.MIN_SAFE_INTEGER
   #blockEnd = Number.MIN_SAFE_INTEGER
   #isServing = false
-  readonly #pending: PendingWork
+  readonly #scope: Scope
 
   /**
    * Creates the sequence without sending anything.
@@ -85,10 +86,9 @@ export class Sequence {
    */
   constructor(client: Keyspace, name: string, options: SequenceOptions = {}) {
     checkClient(client)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { blockSize = 1, first = 1 } = options
     checkName(name)
-    checkInteger(blockSize, 'blockSize', 1, COUNT_MAX)
     if (!Number.isSafeInteger(first))
       throw invalidArgument(`first must be a safe integer, not ${describeValue(first)}.`)
     this.client = client
@@ -98,7 +98,7 @@ export class Sequence {
     this.#blockSize = blockSize
     this.#first = first
     this.#requests = new RequestQueue(client, this.#label)
-    this.#pending = new PendingWork(client, name)
+    this.#scope = new Scope(client, name)
   }
 
   /**
@@ -112,9 +112,12 @@ export class Sequence {
    */
   async next(count = 1, options: WaitOptions = {}): Promise<number> {
     checkInteger(count, 'count', 1, COUNT_MAX)
-    const result = this.#requests.enqueue(count, withClientTimeout(this.client, options))
+    const result = this.#requests.enqueue(
+      count,
+      limitCall(this.client, withClientTimeout(this.client, options)),
+    )
     if (!this.#isServing) void this.#processRequests()
-    return this.#pending.track(result)
+    return this.#scope.work.track(result)
   }
 
   async #processRequests(): Promise<void> {
@@ -139,7 +142,7 @@ export class Sequence {
   /** Reserves enough numbers for all waiting callers. */
   async #claimBlock(): Promise<void> {
     const shouldStop = () => this.#requests.size === 0
-    await retryUntilSettled(this.client, shouldStop, async () => {
+    await commitUntil(this.client, shouldStop, async () => {
       const requested = this.#requests.list().reduce((sum, { request }) => sum + request, 0)
       const size = Math.max(this.#blockSize, requested - (this.#blockEnd - this.#blockStart))
       const count = Math.max(size, this.#requests.first?.request ?? 0)

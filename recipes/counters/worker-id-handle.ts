@@ -6,7 +6,7 @@ import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
 import { onAbort } from '../core/retry/abort.js'
 import type { Session } from '../core/session/session.js'
-import { KeyOwnership } from '../locks/lock-protocol.js'
+import { KeyOwnership } from '../locks/key-ownership.js'
 
 /** An acquired worker id; see `WorkerIds`. */
 export class WorkerId implements AsyncDisposable {

@@ -8,21 +8,20 @@
 
 import { compare, type Keyspace, op } from '../../client/index.js'
 import {
-  checkOptionNames,
+  checkOptions,
   checkPositive,
   describeValue,
   invalidArgument,
-  type Known,
   LeasePool,
+  type OptionTable,
 } from '../../client/internal.js'
 import { checkName, checkNotEmpty } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
+import { commit } from '../core/commits/commit.js'
 import { hasCode } from '../core/errors.js'
 import { getLeaseGroup } from '../core/session/lease-groups.js'
 import { generateOwner } from '../core/session/options.js'
-import { runOperation } from '../core/waiting/operation.js'
-import type { WaitContext } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
+import { runWait, type WaitContext } from '../core/waiting/wait-context.js'
 
 /** Options for a {@link RunCoordinator}. */
 export interface RunCoordinatorOptions {
@@ -37,10 +36,10 @@ export interface RunCoordinatorOptions {
   readonly owner?: string | undefined
 }
 
-const OPTION_NAMES: Known<keyof RunCoordinatorOptions> = {
-  prefix: true,
-  timeoutMs: true,
-  owner: true,
+const OPTIONS: OptionTable<RunCoordinatorOptions> = {
+  prefix: checkName,
+  timeoutMs: checkPositive,
+  owner: checkNotEmpty,
 }
 
 const PREFIX = 'node-cron'
@@ -70,11 +69,8 @@ export class RunCoordinator {
   /** @throws {ConclaveError} `invalid-argument`. */
   constructor(client: Keyspace, options: RunCoordinatorOptions = {}) {
     checkClient(client)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { prefix = PREFIX, timeoutMs = TIMEOUT_MS, owner = generateOwner(client) } = options
-    checkName(prefix, 'prefix')
-    checkPositive(timeoutMs, 'timeoutMs')
-    checkNotEmpty(owner, 'owner')
     this.client = client
     this.prefix = prefix
     this.owner = owner
@@ -101,8 +97,8 @@ export class RunCoordinator {
     const terms = { openMs: Math.max(ttlMs, timeoutMs), keepMs: ttlMs + timeoutMs }
     const leases = LeasePool.shared(this.client, getLeaseGroup(this.client, this.prefix), terms)
     const info = { label: `the claim of the run '${key}'` }
-    return runOperation(this.client, info, { timeoutMs }, (waiting) =>
-      retryWhileWaiting(waiting, () =>
+    return runWait(this.client, info, { timeoutMs }, (waiting) =>
+      commit(waiting, () =>
         this.#claim(`${this.prefix}/${key}`, `${this.owner}/${random}`, leases, waiting),
       ),
     )

@@ -2,16 +2,17 @@
 
 import type { Keyspace, RequestOptions } from '../../client/index.js'
 import {
+  type AnyOptionTable,
   checkInteger,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { DEFAULT_PREFIX } from '../coordinator/keys.js'
 import { checkName, checkNotEmpty, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
-import { REQUEST_NAMES } from '../core/session/options.js'
+import { REQUEST_OPTIONS } from '../core/session/options.js'
 import type { Cron } from '../cron/cron.js'
 import type { DeadLetter } from '../queue/manage/dead-letters.js'
 import { Queue } from '../queue/queue.js'
@@ -73,17 +74,17 @@ export interface InspectListOptions extends InspectOptions {
   readonly filter?: string | undefined
 }
 
-const OPTION_NAMES: Known<keyof InspectorOptions> = { prefix: true }
-const READ_NAMES: Known<keyof InspectOptions> = { ...REQUEST_NAMES, revision: true }
-const LIST_NAMES: Known<keyof InspectListOptions> = {
-  ...READ_NAMES,
+const OPTIONS: OptionTable<InspectorOptions> = { prefix: checkName }
+const READ_OPTIONS: OptionTable<InspectOptions> = { ...REQUEST_OPTIONS, revision: true }
+const LIST_OPTIONS: OptionTable<InspectListOptions> = {
+  ...READ_OPTIONS,
   limit: true,
   after: true,
   filter: true,
 }
-const JOBS_NAMES = { ...LIST_NAMES, group: true } as const
-const DEAD_NAMES = { ...LIST_NAMES, pattern: true } as const
-const RELEASE_NAMES = { ...REQUEST_NAMES, fencingToken: true } as const
+const JOBS_OPTIONS = { ...LIST_OPTIONS, group: true } as const
+const DEAD_OPTIONS = { ...LIST_OPTIONS, pattern: true } as const
+const RELEASE_OPTIONS = { ...REQUEST_OPTIONS, fencingToken: true } as const
 
 const LIMIT = 50
 const LIMIT_MAX = 1_000
@@ -109,9 +110,8 @@ export class Inspector {
   /** @throws {ConclaveError} `invalid-argument`. */
   constructor(client: Keyspace, options: InspectorOptions = {}) {
     checkClient(client)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { prefix = DEFAULT_PREFIX } = options
-    checkName(prefix, 'prefix')
     this.client = client
     this.prefix = prefix
   }
@@ -139,7 +139,7 @@ export class Inspector {
     name: string,
     options: RequestOptions & { readonly fencingToken?: number | undefined } = {},
   ): Promise<Contender[]> {
-    const locks = new LockReader(this.#read(name, options, RELEASE_NAMES), 'lock')
+    const locks = new LockReader(this.#read(name, options, RELEASE_OPTIONS), 'lock')
     const { fencingToken } = options
     if (fencingToken !== undefined) checkInteger(fencingToken, 'fencingToken', 1)
     const released: Contender[] = []
@@ -179,7 +179,7 @@ export class Inspector {
    *   `permission-denied`, ….
    */
   async forgetService(name: string, options: RequestOptions = {}): Promise<void> {
-    return forgetService(this.#read(name, options, REQUEST_NAMES), name)
+    return forgetService(this.#read(name, options, REQUEST_OPTIONS), name)
   }
 
   /** Lists the registered instances of a service, by id. A service without any is `not-found`. */
@@ -206,7 +206,7 @@ export class Inspector {
       if (options.group !== undefined) checkNotEmpty(options.group, 'group')
       return new JobReader(reader).list(options.group, slice)
     }
-    return this.#list(options, read, JOBS_NAMES)
+    return this.#list(options, read, JOBS_OPTIONS)
   }
 
   /** Returns a job with its state and its last run. */
@@ -228,19 +228,19 @@ export class Inspector {
     name: string,
     options: RequestOptions = {},
   ): Promise<{ readonly cron: Cron; readonly job: string; readonly name: string }> {
-    return new JobReader(this.#read(name, options, REQUEST_NAMES)).openJob(name)
+    return new JobReader(this.#read(name, options, REQUEST_OPTIONS)).openJob(name)
   }
 
   /** @internal Runs what is left of a failed, missed or skipped row of a job's history. */
   async rerun(name: string, id: string, options: RequestOptions = {}) {
-    const jobs = new JobReader(this.#read(name, options, REQUEST_NAMES))
+    const jobs = new JobReader(this.#read(name, options, REQUEST_OPTIONS))
     const [opened, row] = await Promise.all([jobs.openJob(name), jobs.getRepairable(name, id)])
     return { name: opened.name, runs: await opened.cron.rerun(opened.job, row, options) }
   }
 
   /** Returns a `Cron` for a group. It is not started. */
   async openCronGroup(name: string, options: RequestOptions = {}): Promise<Cron> {
-    return new JobReader(this.#read(name, options, REQUEST_NAMES)).openGroup(name)
+    return new JobReader(this.#read(name, options, REQUEST_OPTIONS)).openGroup(name)
   }
 
   /** Lists the queues that have keys. An empty queue without consumers may have none. */
@@ -276,7 +276,7 @@ export class Inspector {
       if (pattern !== undefined && pattern !== '') checkNotEmpty(pattern, 'pattern')
       return listDead(reader, keys, slice, pattern)
     }
-    return this.#listIn(queue, options, list, DEAD_NAMES)
+    return this.#listIn(queue, options, list, DEAD_OPTIONS)
   }
 
   /**
@@ -324,7 +324,7 @@ export class Inspector {
 
   /** Returns a `Queue` with the JSON codec, to pause or purge it, or to requeue its dead letters. */
   async openQueue(name: string, options: RequestOptions = {}): Promise<Queue<unknown>> {
-    const keys = await new QueueReader(this.#read(name, options, REQUEST_NAMES)).resolve(name)
+    const keys = await new QueueReader(this.#read(name, options, REQUEST_OPTIONS)).resolve(name)
     return new Queue(this.client, keys.name)
   }
 
@@ -332,7 +332,7 @@ export class Inspector {
     queue: string,
     options: InspectListOptions,
     list: (reader: Reader, keys: QueueKeys, slice: Slice) => Promise<Listed<T>>,
-    names?: Known<string>,
+    names?: AnyOptionTable,
   ): Promise<InspectorPage<T>> {
     checkNotEmpty(queue, 'queue')
     return this.#list(
@@ -342,13 +342,13 @@ export class Inspector {
     )
   }
 
-  #read(name: string, options: InspectOptions, names: Known<string> = READ_NAMES): Reader {
+  #read(name: string, options: InspectOptions, names: AnyOptionTable = READ_OPTIONS): Reader {
     checkNotEmpty(name, 'name')
     return this.#createReader(options, names)
   }
 
-  #createReader(options: InspectOptions, names: Known<string>): Reader {
-    checkOptionNames(options, names)
+  #createReader(options: InspectOptions, names: AnyOptionTable): Reader {
+    checkOptions(options, names)
     if (options.revision !== undefined) checkInteger(options.revision, 'revision', 1)
     return new Reader(this.client, this.prefix, options)
   }
@@ -356,7 +356,7 @@ export class Inspector {
   async #list<Page extends Listed<unknown>>(
     options: InspectListOptions,
     read: (reader: Reader, slice: Slice) => Promise<Page>,
-    names: Known<string> = LIST_NAMES,
+    names: AnyOptionTable = LIST_OPTIONS,
   ): Promise<Page & Omit<InspectorPage<never>, 'items'>> {
     const reader = this.#createReader(options, names)
     const { limit = LIMIT, after, filter = '' } = options

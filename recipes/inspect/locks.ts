@@ -3,7 +3,7 @@
 import { ConclaveError, compare, op } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
 import { ONCE_SUFFIX } from '../coordinator/keys.js'
-import { toMarkerRange } from '../core/session/key-fence.js'
+import { toMarkerRange } from '../core/session/own-key.js'
 import { SemaphoreKeys } from '../locks/semaphore-keys.js'
 import { Catalog, type Listed, type Slice, take } from './catalog.js'
 import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'

@@ -1,7 +1,7 @@
 /** Reads the problems that the instances of services report, and combines those of the same work. */
 
 import { parseProblems, toProblemFolder } from '../coordinator/problem-record.js'
-import type { Problem } from '../core/problems.js'
+import type { Problem } from '../core/scope/problems.js'
 import { take } from './catalog.js'
 import type { Reader } from './reader.js'
 import { searchServices } from './service-search.js'

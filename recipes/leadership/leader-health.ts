@@ -1,7 +1,7 @@
 /** Tells whether a candidate's terms do their work, for metrics and for a coordinator's problems. */
 
 import type { Clock } from '../../client/index.js'
-import type { Problems } from '../core/problems.js'
+import type { Scope } from '../core/scope/scope.js'
 
 /** After a failure, a term counts as working once it has lasted this long, in milliseconds. */
 const PROVEN_MS = 60_000
@@ -11,16 +11,14 @@ const PROBLEM_MS = { min: 20_000, max: 600_000 }
 /** The terms of one leader selector. */
 export class LeaderHealth {
   readonly #clock: Clock
-  readonly #name: string
-  readonly #problems: Problems | undefined
+  readonly #scope: Scope
   #startedAtMs = 0
   #finishedAtMs = Number.NEGATIVE_INFINITY
   #hasFailed = false
 
-  constructor(clock: Clock, name: string, problems: Problems | undefined) {
-    this.#clock = clock
-    this.#name = name
-    this.#problems = problems
+  constructor(scope: Scope) {
+    this.#clock = scope.client.clock
+    this.#scope = scope
   }
 
   /** A selector whose callbacks return also works between its terms. */
@@ -50,6 +48,6 @@ export class LeaderHealth {
     const untilMs = nowMs + delayMs + Math.min(PROBLEM_MS.min + 2 * termMs, PROBLEM_MS.max)
     const lasts = () => !stopping.aborted && this.#clock.now() < untilMs
     this.#hasFailed = true
-    this.#problems?.add('leader', this.#name, error, lasts)
+    this.#scope.report('leader', error, lasts)
   }
 }

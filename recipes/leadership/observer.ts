@@ -9,17 +9,17 @@ import type {
   WatchOptions,
 } from '../../client/index.js'
 import {
-  checkOptionNames,
+  type AnyOptionTable,
+  checkOptions,
   checkSignal,
-  type Known,
   leavable,
   withToJson,
 } from '../../client/internal.js'
 import { checkClient, checkInternalCall } from '../core/checks/values.js'
+import { commitUntil } from '../core/commits/commit.js'
 import { isTransient } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
 import { readAndWatch } from '../core/retry/read-and-watch.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
 import { LockQueue } from '../locks/lock-queue.js'
 
 /** The leader of an election, or a waiting candidate. */
@@ -57,7 +57,7 @@ export class Candidate {
   }
 }
 
-const OBSERVE_NAMES: Known<'signal'> = { signal: true }
+const OBSERVE_OPTIONS: AnyOptionTable = { signal: checkSignal }
 
 /** Reads the leader of an election, and watches for changes. Needs no session. */
 export class ElectionObserver {
@@ -104,8 +104,7 @@ export class ElectionObserver {
   observe(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Candidate | null, void, undefined> {
-    checkOptionNames(options, OBSERVE_NAMES)
-    checkSignal(options.signal)
+    checkOptions(options, OBSERVE_OPTIONS)
     return leavable(options.signal, (signal) => this.#changes(signal))
   }
 
@@ -124,7 +123,7 @@ export class ElectionObserver {
   async *#states(signal: AbortSignal): AsyncGenerator<KeyValue | undefined, void, undefined> {
     for (let asOf: number | undefined; ;) {
       const read = () => this.queue.readFirst({ signal, revision: asOf })
-      const first = await retryUntilSettled(this.#client, () => signal.aborted, read, signal)
+      const first = await commitUntil(this.#client, () => signal.aborted, read, signal)
       // After an abort, the read fails with the client's error for that.
       const { kv, revision } = first ?? (await read())
       yield kv

@@ -2,26 +2,27 @@
 
 import { ConclaveError, type ErrorCode, type Holder } from '../../client/index.js'
 import { hasCode, isTransient } from '../core/errors.js'
-import type { BlockLimit, WaitOptions } from '../core/waiting/wait-context.js'
 import {
   isShortWait,
+  type Limits,
   limitWait,
   RESPONSE_MS,
   type WaitLimitOptions,
-} from '../core/waiting/wait-limit.js'
+  type WaitOptions,
+} from '../core/waiting/limits.js'
 import { describeHolder, type HolderReader, isCallerTimeout } from '../core/waiting/wait-timeout.js'
 import { describeOwnHold } from './enclosing-locks.js'
 
 /** The ways to get a lock, permit, leadership or worker id. */
-export interface Acquisition<T> extends Pick<BlockLimit, 'confirm'> {
+export interface Acquisition<T> {
   /** Subject of error messages, such as "The lock 'a'". */
   readonly label: string
-  acquire(options: WaitOptions): Promise<T>
+  acquire(limits: Limits): Promise<T>
   /**
    * Returns undefined instead of waiting. A short wait starts with this, because callers that queued
    * only to leave again would make a free lock look busy to each other.
    */
-  readonly tryAcquire?: ((options: WaitOptions) => Promise<T | undefined>) | undefined
+  readonly tryAcquire?: ((options: WaitOptions) => Promise<T | undefined>) | false
   readonly readHolder?: HolderReader
   /** Whether this process is the named holder of a read-write lock, or shares the lock with it. */
   readonly isHeldHere?: ((holder: Holder | undefined) => boolean) | undefined
@@ -35,7 +36,7 @@ export interface Acquisition<T> extends Pick<BlockLimit, 'confirm'> {
  * @throws {ConclaveError} `busy`, `unavailable`, `invalid-argument`, ….
  */
 export function acquireWithin<T>(options: WaitLimitOptions, how: Acquisition<T>): Promise<T> {
-  const wait = limitWait(options, how.confirm)
+  const wait = limitWait(options)
   const { waitMs } = options
   if (waitMs === undefined) return how.acquire(wait)
   const acquired = isShortWait(waitMs) ? acquireSoon(how, waitMs, wait) : how.acquire(wait)
@@ -53,8 +54,8 @@ export function acquireWithin<T>(options: WaitLimitOptions, how: Acquisition<T>)
   })
 }
 
-async function acquireSoon<T>(how: Acquisition<T>, waitMs: number, wait: WaitOptions): Promise<T> {
-  if (how.tryAcquire === undefined) return how.acquire(wait)
+async function acquireSoon<T>(how: Acquisition<T>, waitMs: number, wait: Limits): Promise<T> {
+  if (!how.tryAcquire) return how.acquire(wait)
   const request = { timeoutMs: RESPONSE_MS, signal: wait.signal }
   const free = await how.tryAcquire(request)
   if (free !== undefined) return free

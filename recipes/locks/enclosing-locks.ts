@@ -1,7 +1,7 @@
 /** Knows the locks whose callbacks have started the current code, to explain a wait for one of them. */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { listCallers } from '../core/callbacks/context.js'
+import { listCallers } from '../core/scope/callers.js'
 import { ReadLock } from './rwlock-handles.js'
 
 /** The part of a handle that identifies its key. A handle for several keys has none. */

@@ -1,7 +1,7 @@
 /** The rule that decides when a queued key gets the lock. Each kind of lock has its own rule. */
 
 import type { Compare, Holder, KeyValue, Op, OpResult, RequestOptions } from '../../client/index.js'
-import type { KeyTraits } from '../core/session/key-fence.js'
+import type { KeyTraits } from '../core/session/own-key.js'
 import type { SessionLease } from '../core/session/session-lease.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { WatchTarget } from '../core/waiting/wait-for-change.js'
@@ -49,6 +49,8 @@ export interface GrantPolicy {
   readonly queuePrefix?: string
   /** Whether a newer key can get the lock before the caller of an older one has it. */
   readonly allowsPassing?: boolean
+  /** The conditions on which nothing blocks a new key, for a caller that does not wait. Default: none. */
+  freeConditions?(): readonly Compare[]
   /** Conditions for creating the key, in addition to the condition that it does not exist yet. */
   joinConditions?(): readonly Compare[]
   /**

@@ -20,8 +20,6 @@ test('a contended mutex passes on once for each round trip', async () => {
 })
 
 test('a contender receives only the keys in front of its own, and at most two', async () => {
-  // The short path sends the same request, but not through a Txn.
-  sim.usesShortPath = false
   const all = await sim.createContestants(4)
   const keys = all.map(({ session }) => session.keyUnder('m'))
   const received = []

@@ -2,13 +2,12 @@
 
 import type { KeyValue } from '../../client/index.js'
 import { runInCleanContext } from '../../client/internal.js'
+import { commit } from '../core/commits/commit.js'
 import { keepWatching } from '../core/retry/read-and-watch.js'
-import { findMarkedKey } from '../core/session/key-fence.js'
 import type { LocalLock } from '../core/session/local-lock.js'
-import { deleteLockKey } from '../core/session/own-key.js'
+import { findMarkedKey } from '../core/session/own-key.js'
 import type { Session } from '../core/session/session.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import type { ResumableQueue } from './grant-policy.js'
 
 /** How long a request of the earlier process is expected to be on its way, in milliseconds. */
@@ -29,7 +28,7 @@ export class LeftKeys {
 
   /** Deletes the keys that wait without a caller. Returns the granted ones, oldest first. */
   async dropWaiters(waiting: WaitContext): Promise<KeyValue[]> {
-    const { keys, revision } = await retryWhileWaiting(waiting, () => this.#read(waiting.signal))
+    const { keys, revision } = await commit(waiting, () => this.#read(waiting.signal))
     if (this.#session.isResumed)
       for (const prefix of this.#prefixes) this.#dropLateJoins(prefix, revision)
     const waiters = keys.filter(({ holds }) => !holds)
@@ -57,10 +56,9 @@ export class LeftKeys {
 
   async #drop({ keyString, createRevision }: KeyValue): Promise<void> {
     const localLock = this.getLocalLock(keyString)
-    if (localLock.isLocked) return
-    await localLock.acquire(undefined)
+    if (!localLock.tryAcquire()) return
     try {
-      await deleteLockKey(localLock, createRevision)
+      await localLock.delete(localLock.toOwnKey(createRevision))
     } finally {
       localLock.release()
     }

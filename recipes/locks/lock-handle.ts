@@ -5,8 +5,14 @@ import type { Activity } from '../../client/internal.js'
 import { Callback, type CallbackTerms } from '../core/callbacks/callback.js'
 import { checkInternalCall } from '../core/checks/values.js'
 import { NotHeldError, rethrowUnlessLost } from '../core/errors.js'
+import { Scope } from '../core/scope/scope.js'
 import type { Work } from '../core/session/retained-keys.js'
-import { KeyOwnership } from './lock-protocol.js'
+import { KeyOwnership } from './key-ownership.js'
+
+/** @internal How a callback runs under a lock. Without a scope, no `close()` waits for it. */
+export interface RetainTerms extends CallbackTerms {
+  readonly scope?: Scope
+}
 
 /** A held lock. Release it once; handles that share a reentrant lock are released separately. */
 export class LockHandle implements AsyncDisposable {
@@ -106,9 +112,11 @@ export class LockHandle implements AsyncDisposable {
   }
 
   /** @internal Returns the runner for a callback under this lock. */
-  retain(terms: CallbackTerms = {}): Callback {
+  retain(terms: RetainTerms = {}): Callback {
     const { session, key, work, activity } = this.#ownership
-    this.#callback = new Callback(session, key, work, { recipes: [this], activity, ...terms })
+    const all = { recipes: [this], activity, ...terms }
+    const scope = all.scope ?? new Scope(session.client, work.name)
+    this.#callback = new Callback(scope, session, key, work, all)
     this.#ownership.addCallback(this.#callback)
     return this.#callback
   }

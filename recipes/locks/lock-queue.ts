@@ -14,15 +14,15 @@ import {
   type RequestOptions,
   type Watcher,
 } from '../../client/index.js'
-import { checkOptionNames, withToJson } from '../../client/internal.js'
+import { checkOptions, withToJson } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
-import { REQUEST_NAMES } from '../core/session/options.js'
+import { REQUEST_OPTIONS } from '../core/session/options.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import { pauseAfterWatchError } from '../core/waiting/wait-for-change.js'
 import type { Blockers, GrantPolicy, QueueListing, ResumableQueue } from './grant-policy.js'
 import { describeKeyInFront, toHolder } from './key-descriptions.js'
 
-const FIRST_NAMES = { ...REQUEST_NAMES, revision: true } as const
+const FIRST_OPTIONS = { ...REQUEST_OPTIONS, revision: true } as const
 
 /**
  * The keys `<name>/<lease id in hex>`. etcd's own clients use the same format, so `etcdctl lock`,
@@ -55,7 +55,7 @@ export class LockQueue implements GrantPolicy, ResumableQueue {
 
   /** Reads the granted key. */
   async readFirst(options: RequestOptions & { readonly revision?: number } = {}) {
-    checkOptionNames(options, FIRST_NAMES)
+    checkOptions(options, FIRST_OPTIONS)
     const oldest = { sort: 'createRevision', order: 'ascending', limit: 1 } as const
     const { kvs, revision } = await this.client.kv.getAll(this.range, { ...options, ...oldest })
     return { kv: kvs[0], revision }
@@ -72,15 +72,15 @@ export class LockQueue implements GrantPolicy, ResumableQueue {
   }
 
   async readKeys(options: RequestOptions): Promise<QueueListing> {
-    checkOptionNames(options, REQUEST_NAMES)
+    checkOptions(options, REQUEST_OPTIONS)
     const oldest = { sort: 'createRevision', order: 'ascending' } as const
     const { kvs, revision } = await this.client.kv.getAll(this.range, { ...options, ...oldest })
     return { keys: kvs.map((kv, i) => ({ kv, holds: i === 0 })), revision }
   }
 
   /** Condition that the queue is empty. */
-  get emptyCondition(): Compare {
-    return compare(this.range).missing()
+  freeConditions(): Compare[] {
+    return [compare(this.range).missing()]
   }
 
   /** The read comes first, so that the response does not repeat the new key. */

@@ -2,7 +2,7 @@
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import { type LockKind, recipeTelemetry } from '../../client/internal.js'
-import type { KeyOwnership } from './lock-protocol.js'
+import type { KeyOwnership } from './key-ownership.js'
 
 /** A lock or an election, as telemetry names it. */
 export interface LockSubject {
@@ -10,18 +10,9 @@ export interface LockSubject {
   readonly name: string
 }
 
-const WORK_KINDS = {
-  mutex: 'lock',
-  read: 'lock',
-  write: 'lock',
-  semaphore: 'permit',
-  election: 'leader',
-} as const
-
-/** Names a key for reports, and reports that it is held until it is released or lost. */
+/** Reports that a key is held until it is released or lost. */
 export function observeHold(held: KeyOwnership | undefined, { kind, name }: LockSubject): void {
   const { observer } = recipeTelemetry
-  if (held !== undefined) held.work = { kind: WORK_KINDS[kind], name }
   // The handles of a reentrant lock share one ownership.
   if (observer === undefined || held?.state !== 'held' || held.activity !== undefined) return
   const { fencingToken, session } = held

@@ -12,14 +12,7 @@ beforeEach(async () => {
 })
 afterEach(() => sim.stop())
 
-describe.each([
-  ['a mutex on the usual path', false],
-  ['a mutex on the short path', true],
-])('%s', (_, usesShortPath) => {
-  beforeEach(() => {
-    sim.usesShortPath = usesShortPath
-  })
-
+describe('a mutex', () => {
   test('creates its key only once if the response is lost', async () => {
     const { mutex, worker } = await sim.createContestant('a')
     void worker.injectFault('Txn', 'answerLost')

@@ -1,7 +1,7 @@
 /** Handles for the permits of a semaphore. */
 
+import type { KeyOwnership } from './key-ownership.js'
 import { LockHandle } from './lock-handle.js'
-import type { KeyOwnership } from './lock-protocol.js'
 
 /** Permits that are held. */
 export class Permit extends LockHandle {

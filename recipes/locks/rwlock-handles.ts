@@ -1,10 +1,10 @@
 /** Handles for held read locks and write locks. */
 
 import { compare, op } from '../../client/index.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
-import { toMarkerRange } from '../core/session/key-fence.js'
+import { commitUntil } from '../core/commits/commit.js'
+import { toMarkerRange } from '../core/session/own-key.js'
+import type { KeyOwnership } from './key-ownership.js'
 import { LockHandle } from './lock-handle.js'
-import type { KeyOwnership } from './lock-protocol.js'
 
 /** A read lock that is held. */
 export class ReadLock extends LockHandle {}
@@ -23,13 +23,8 @@ export class WriteLock extends LockHandle {
     held.check()
     const reader = new ReadLock(held, this.owner, this)
     const { session } = held
-    const shouldStop = () => !session.alive
-    await retryUntilSettled(
-      session.client,
-      shouldStop,
-      () => convertToReader(held, this.owner),
-      session.signal,
-    )
+    const convert = () => convertToReader(held, this.owner)
+    await commitUntil(session.client, () => !session.alive, convert, session.signal)
     held.check()
     return reader
   }
@@ -37,18 +32,18 @@ export class WriteLock extends LockHandle {
 
 /** Marks a writer's key as a reader's key, by putting it a second time. Idempotent. */
 async function convertToReader(held: KeyOwnership, owner: string): Promise<void> {
-  const { session, fence, key } = held
+  const { session, own, key } = held
   while (session.alive) {
     const { succeeded, revision } = await session.client
       .txn()
-      .if(...fence.createConditions(), compare(key).version('=', 1))
+      .if(...own.createConditions(), compare(key).version('=', 1))
       .then(op.put(key, owner, { lease: session.id }), op.delete(toMarkerRange(key)))
       .commit()
     if (succeeded) {
-      fence.modRevision = revision
+      own.modRevision = revision
       return
     }
-    const [kv] = await fence.refresh()
+    const [kv] = await own.refresh()
     if (kv === undefined) held.lose('deleted')
     if (kv?.version !== 1) return
   }

@@ -10,7 +10,7 @@ import {
   type OpResult,
   type RequestOptions,
 } from '../../client/index.js'
-import { findMarkedKey, type KeyTraits } from '../core/session/key-fence.js'
+import { findMarkedKey, type KeyTraits } from '../core/session/own-key.js'
 import type { Blockers, GrantPolicy, QueueListing, ResumableQueue } from './grant-policy.js'
 import { describeKeyInFront } from './key-descriptions.js'
 import { createNewestKeysOp, LockQueue } from './lock-queue.js'
@@ -29,7 +29,7 @@ export type RWKind = 'read' | 'write'
  * `version` to 2. Nothing was in front of that writer, so the readers that waited for it get the
  * lock at once. Writers still wait for the key.
  *
- * A resumed writer has a marker beside its key (key-fence.ts). To other clients, that is a waiting
+ * A resumed writer has a marker beside its key (own-key.ts). To other clients, that is a waiting
  * writer, which leaves with the release or the downgrade.
  */
 export class RWLockKeys implements GrantPolicy, ResumableQueue {
@@ -72,8 +72,8 @@ export class RWLockKeys implements GrantPolicy, ResumableQueue {
   /**
    * Condition that no writer holds the lock or waits for it. Downgraded writers count as readers.
    */
-  get noWritersCondition(): Compare {
-    return compare(this.#writerRange).version('!=', 1)
+  freeConditions(): Compare[] {
+    return [compare(this.#writerRange).version('!=', 1)]
   }
 
   createJoinOps(put: Op): Op[] {

@@ -1,12 +1,11 @@
 /** A distributed read-write lock with fair ordering. */
 
 import type { RequestOptions } from '../../client/index.js'
-import { checkOptionNames, type Known, withToJson } from '../../client/internal.js'
+import { checkOptions, type OptionTable, withToJson } from '../../client/internal.js'
 import { checkNotEmpty } from '../core/checks/names.js'
-import type { Owner } from '../core/owner.js'
-import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
+import { type SessionBase, SessionScope } from '../core/scope/session-scope.js'
+import { RELEASE_OPTIONS, type ReleaseOptions } from '../core/session/release-options.js'
 import type { Session } from '../core/session/session.js'
-import { chooseSessions, type SessionBase, SessionRunner } from '../core/session/session-runner.js'
 import type { Participant } from './mutex.js'
 import { type RWKind, RWLockKeys } from './rwlock-keys.js'
 import { ReadSide, WriteSide } from './rwlock-sides.js'
@@ -17,8 +16,7 @@ export interface RWLockOptions extends ReleaseOptions {
   readonly owner?: string | undefined
 }
 
-/** Names of the {@link RWLockOptions}. */
-const OPTION_NAMES: Known<keyof RWLockOptions> = { owner: true, ...RELEASE_NAMES }
+const OPTIONS: OptionTable<RWLockOptions> = { owner: checkNotEmpty, ...RELEASE_OPTIONS }
 
 /** A client that holds a read-write lock or waits for it. */
 export interface RWParticipant extends Participant {
@@ -47,7 +45,7 @@ export interface RWParticipant extends Participant {
  * await catalogue.write.using((lock) => client.kv.put('items/1', 'new', { signal: lock.signal }))
  */
 export class RWLock {
-  readonly #sessionRunner: SessionRunner
+  readonly #scope: SessionScope
   readonly name: string
   readonly owner: string
   /** Shared access. */
@@ -67,18 +65,16 @@ export class RWLock {
     base: SessionBase,
     name: string,
     options: RWLockOptions = {},
-    /** @internal */ coordinator?: Owner,
+    /** @internal */ scope = SessionScope.on(base, name, options),
   ) {
-    const sessionRunner = new SessionRunner(chooseSessions(base, name, options))
-    checkOptionNames(options, OPTION_NAMES)
-    const { owner = sessionRunner.owner } = options
-    checkNotEmpty(owner, 'owner')
-    this.#sessionRunner = sessionRunner
+    checkOptions(options, OPTIONS)
+    const { owner = scope.sessions.owner } = options
+    this.#scope = scope
     this.name = name
     this.owner = owner
-    this.#keys = new RWLockKeys(sessionRunner.client, name)
-    this.read = new ReadSide(sessionRunner, this.#keys, owner, coordinator)
-    this.write = new WriteSide(sessionRunner, this.#keys, owner, coordinator)
+    this.#keys = new RWLockKeys(scope.client, name)
+    this.read = new ReadSide(scope, this.#keys, owner)
+    this.write = new WriteSide(scope, this.#keys, owner)
   }
 
   /**
@@ -87,7 +83,7 @@ export class RWLock {
    * @throws {ConclaveError} `failed-precondition`: no session has been used yet.
    */
   get session(): Session {
-    return this.#sessionRunner.session
+    return this.#scope.session
   }
 
   /** Returns the holders and the waiters, in queue order. */

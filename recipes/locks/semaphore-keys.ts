@@ -10,14 +10,19 @@ import {
 } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
-import { LimitError } from '../core/errors.js'
+import { commit } from '../core/commits/commit.js'
 import { CallMerger } from '../core/merging/call-merger.js'
-import type { KeyTraits } from '../core/session/key-fence.js'
+import type { KeyTraits } from '../core/session/own-key.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
 import type { QueueListing, ResumableQueue } from './grant-policy.js'
-import { chooseLimit, SemaphoreLimit, type StoredLimit } from './semaphore-limit.js'
-import { boundPermits, decodeClaim, LIMIT_MAX, sumPermits } from './semaphore-value.js'
+import { chooseLimit, findRoom, SemaphoreLimit, type StoredLimit } from './semaphore-limit.js'
+import {
+  boundPermits,
+  decodeClaim,
+  LIMIT_MAX,
+  type PermitClaim,
+  sumPermits,
+} from './semaphore-value.js'
 
 /** Upper bound on the number of keys `<name>/permits/…` that are read at once. */
 const CLAIMS_MAX = LIMIT_MAX + 1
@@ -94,23 +99,17 @@ export class SemaphoreKeys implements ResumableQueue {
    * Whether the permits are free. Concurrent callers on one client share one read, and those that
    * come first use up the free permits.
    *
-   * @param option the caller's option `limit`.
    * @throws {LimitError} if there is no limit, or it is less than `permits`.
    */
-  async hasRoom(
-    permits: number,
-    option: number | undefined,
-    waiting: WaitContext,
-  ): Promise<boolean> {
-    const caller = { keys: this, permits, option }
-    const { stored, admitted } = await retryWhileWaiting(waiting, () =>
-      waiting.race(roomReads.add(this.client, this.name, caller), 0),
-    )
+  async hasRoom(claim: PermitClaim, waiting: WaitContext): Promise<boolean> {
+    const read = () => waiting.race(roomReads.add(this.client, this.name, { keys: this, claim }), 0)
+    const state = await commit(waiting, read)
+    const { stored } = state
+    const { free } = findRoom(this.name, claim, stored, state.taken)
+    if (free >= 0) state.taken += claim.permits
     // Otherwise, the first join of every admitted caller would be refused.
-    if (stored === undefined && option !== undefined) await this.limit.store(option, waiting)
-    const limit = chooseLimit(stored, option)
-    if (limit === undefined || permits > limit) throw new LimitError(this.name, { permits }, limit)
-    return admitted.has(caller)
+    if (stored === undefined) await this.limit.store(claim.limit!, waiting)
+    return free >= 0
   }
 }
 
@@ -142,10 +141,10 @@ export function toPermitParticipants(
 
 interface RoomRequest {
   readonly keys: SemaphoreKeys
-  readonly permits: number
-  readonly option: number | undefined
+  readonly claim: PermitClaim
 }
 
+/** Reads the limit and the permits that are taken. An upper bound on these does if it decides all calls. */
 const roomReads = new CallMerger(async (callers: readonly RoomRequest[]) => {
   const { keys } = callers[0]!
   const reads = [keys.createOldestClaimsOp(SMALL_LIMIT_MAX), keys.createLargestClaimOp()] as const
@@ -153,25 +152,14 @@ const roomReads = new CallMerger(async (callers: readonly RoomRequest[]) => {
     .txn()
     .then(op.get(keys.limit.range), ...reads)
     .commit()
-  const [limits, oldest, largest] = responses
-  const limit = keys.limit.decode(limits!.kvs)
-  const first = admit(
-    callers,
-    limit,
-    oldest!.more ? boundPermits(largest!) : sumPermits(oldest!.kvs),
-  )
-  const isFull = callers.every(({ option }) => (chooseLimit(limit, option) ?? 0) <= oldest!.count)
-  if (!oldest!.more || isFull || first.admitted.size === callers.length) return first
+  const [limitKeys, oldest, largest] = responses
+  const stored = keys.limit.decode(limitKeys!.kvs)
+  if (!oldest!.more) return { stored, taken: sumPermits(oldest!.kvs) }
+  const bound = boundPermits(largest!)
+  const wanted = callers.reduce((sum, { claim }) => sum + claim.permits, 0)
+  const limits = callers.map(({ claim }) => chooseLimit(stored, claim.limit) ?? 0)
+  const isFull = limits.every((limit) => limit <= oldest!.count)
+  if (isFull || limits.every((limit) => bound + wanted <= limit)) return { stored, taken: bound }
   const all = await keys.read({})
-  return admit(callers, all.limit, sumPermits(all.claims))
+  return { stored: all.limit, taken: sumPermits(all.claims) }
 })
-
-function admit(callers: readonly RoomRequest[], limit: StoredLimit | undefined, taken: number) {
-  const admitted = new Set<object>()
-  for (const caller of callers) {
-    if (taken + caller.permits > (chooseLimit(limit, caller.option) ?? 0)) continue
-    taken += caller.permits
-    admitted.add(caller)
-  }
-  return { stored: limit, admitted }
-}

@@ -8,12 +8,12 @@
 import { compare, type Keyspace, type KeyValue, op, type Range } from '../../client/index.js'
 import { ClientMap, LeasePool } from '../../client/internal.js'
 import { warnOfOptions } from '../core/checks/differing-options.js'
-import { hasCode } from '../core/errors.js'
+import { commit } from '../core/commits/commit.js'
+import { hasCode, LimitError } from '../core/errors.js'
 import { CallMerger } from '../core/merging/call-merger.js'
 import { getLeaseGroup } from '../core/session/lease-groups.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
-import { decodeLimit } from './semaphore-value.js'
+import { decodeLimit, type PermitClaim } from './semaphore-value.js'
 
 /** How long a limit stays after it was written, in milliseconds. */
 const KEEP_MS = 3_600_000
@@ -47,6 +47,23 @@ export function chooseLimit(stored: StoredLimit | undefined, option: number | un
   return stored?.isFixed ? stored.value : (option ?? stored?.value)
 }
 
+/**
+ * Returns the limit for a claim behind `taken` permits, and how many are free once it is granted. That
+ * number is negative if there is no room for it.
+ *
+ * @throws {LimitError} if there is no limit, or it is less than the claim's permits.
+ */
+export function findRoom(
+  name: string,
+  { permits, limit: option }: Pick<PermitClaim, 'permits' | 'limit'>,
+  stored: StoredLimit | undefined,
+  taken: number,
+): { readonly limit: number; readonly free: number } {
+  const limit = chooseLimit(stored, option)
+  if (limit === undefined || permits > limit) throw new LimitError(name, { permits }, limit)
+  return { limit, free: limit - taken - permits }
+}
+
 /** Reads and writes the limit of one semaphore. Values are in decimal digits. */
 export class SemaphoreLimit {
   readonly key: string
@@ -77,7 +94,7 @@ export class SemaphoreLimit {
   /** Stores an option if there is no limit. Idempotent. */
   async store(option: number, waiting: WaitContext): Promise<void> {
     const create = () => this.#put(0, option)
-    await retryWhileWaiting(waiting, () =>
+    await commit(waiting, () =>
       waiting.race(writes.add(this.#client, `store ${this.key}`, create), 0),
     )
   }
@@ -86,7 +103,7 @@ export class SemaphoreLimit {
   async storeLatest({ kv }: StoredLimit, option: number, waiting: WaitContext): Promise<void> {
     const put = () => this.#put(kv.modRevision, option)
     try {
-      await retryWhileWaiting(waiting, () => waiting.race(put(), 0))
+      await commit(waiting, () => waiting.race(put(), 0))
     } catch (error) {
       if (!hasCode(error, 'permission-denied')) throw error
     }

@@ -12,13 +12,12 @@ import {
   type WatchEvent,
 } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
-import { LimitError } from '../core/errors.js'
 import type { WaitContext } from '../core/waiting/wait-context.js'
 import type { Blockers, GrantedKey, GrantPolicy } from './grant-policy.js'
 import { describeKeyInFront, toHolder } from './key-descriptions.js'
 import { createNewestKeysOp, LockQueue } from './lock-queue.js'
 import { type SemaphoreKeys, SMALL_LIMIT_MAX } from './semaphore-keys.js'
-import { chooseLimit, type StoredLimit } from './semaphore-limit.js'
+import { chooseLimit, findRoom, type StoredLimit } from './semaphore-limit.js'
 import { boundPermits, decodeClaim, sumPermits } from './semaphore-value.js'
 import { findClaimsToPut, wakeFollowers } from './semaphore-wake.js'
 
@@ -122,12 +121,12 @@ export class SemaphorePolicy implements GrantPolicy {
     )
     // The limit can expire during a long wait.
     const stored = this.#keys.limit.decode(limits?.kvs ?? [])
-    const limit = chooseLimit(stored, this.#option)
-    if (limit === undefined || this.permits > limit)
-      throw new LimitError(this.#keys.name, { permits: this.permits }, limit)
-    if (stored !== undefined) this.#keys.limit.recordUse(stored, this.#option)
     const older = oldest!.kvs.filter(({ createRevision }) => createRevision < token)
     const isComplete = older.length < this.#readLimit + 2
+    const taken = isComplete ? sumPermits(older) : Number.POSITIVE_INFINITY
+    const claim = { permits: this.permits, limit: this.#option }
+    const { limit, free } = findRoom(this.#keys.name, claim, stored, taken)
+    if (stored !== undefined) this.#keys.limit.recordUse(stored, this.#option)
     // With a higher limit, the read may lack older claims, or followers that fit.
     const needsMore = oldest!.kvs.length === this.#readLimit + 2 && limit > this.#readLimit
     this.#limit = limit
@@ -135,8 +134,7 @@ export class SemaphorePolicy implements GrantPolicy {
     if (largest && boundPermits(largest) <= Math.min(limit, stored?.value ?? limit))
       return undefined
     if (needsMore) return { watched: [], reason: 'more claims must be read' }
-    const taken = isComplete ? sumPermits(older) : Number.POSITIVE_INFINITY
-    if (taken + this.permits <= limit) {
+    if (free >= 0) {
       this.#exceeded = taken > (stored?.value ?? limit) ? stored : undefined
       const claims = oldest!.kvs.slice(older.length)
       this.#claimsToPut = findClaimsToPut(claims, limit - taken)

@@ -1,7 +1,7 @@
 /** Wakes the waiters of a semaphore. A waiter that is woken checks its permits itself. */
 
 import { compare, type KeyValue, op } from '../../client/index.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
+import { commitUntil } from '../core/commits/commit.js'
 import type { GrantedKey } from './grant-policy.js'
 import { decodeClaim, encodeClaim } from './semaphore-value.js'
 
@@ -43,7 +43,7 @@ export async function wakeFollowers(held: GrantedKey, claims: readonly KeyValue[
       .then(...puts)
       .commit({ signal: held.signal })
   try {
-    await retryUntilSettled(client, () => held.state !== 'held', commit, held.signal)
+    await commitUntil(client, () => held.state !== 'held', commit, held.signal)
   } catch {
     // The next waiter is then woken when the permits are released.
   }

@@ -9,19 +9,7 @@
 
 import type { SessionLease } from '../core/session/session-lease.js'
 import { WaitContext } from '../core/waiting/wait-context.js'
-import type { Blockers, GrantPolicy } from './grant-policy.js'
-
-/** For an attempt whose caller may change. */
-export interface PlaceReads {
-  /** Called before the attempt reads its position. */
-  onRead(): void
-  /** Whether the present caller has called after the last read began. */
-  isOutdated(): boolean
-  /** Called when a read shows that the key with this token is blocked. */
-  onBlocked(token: number, blockers: Blockers): void
-  /** Called when the attempt has lost its place, and before it joins again. */
-  onWithdrawn(): void
-}
+import type { KeyRequest, PlaceReads } from './lock-protocol.js'
 
 /** A running attempt to get the lock. It has no time limit of its own. */
 interface Place {
@@ -53,21 +41,20 @@ const groupsBySession = new WeakMap<SessionLease, Map<string, Group>>()
  * Adds a caller and a place. If the caller's wait ends, later callers move up by one place as far as
  * they may, and the place that remains is given up. The outcome of each attempt goes to exactly one caller.
  *
- * @param groupId equal for callers of one lock whose attempts are interchangeable.
+ * @param request callers with equal ones form a group, since their attempts are interchangeable.
  * @param attempt acquires the lock, or leaves the queue and rejects when its wait ends.
  */
 export function waitInSharedPlace<Held>(
   session: SessionLease,
-  policy: GrantPolicy,
-  groupId: string,
+  request: KeyRequest,
   callerWait: WaitContext,
   attempt: (waiting: WaitContext, reads?: PlaceReads) => Promise<Held>,
 ): Promise<Held> {
   if (callerWait.hasEnded) return attempt(callerWait)
-  const waiting = new WaitContext(session, {}, 'A place in a queue')
-  const groups = groupsBySession.get(session) ?? new Map<string, Group>()
-  const group = groups.get(groupId) ?? { callCount: 0, callers: [], places: [] }
-  groupsBySession.set(session, groups.set(groupId, group))
+  const waiting = new WaitContext(session, request)
+  const groupId = toGroupId(request)
+  const groups = groupsBySession.getOrInsertComputed(session, () => new Map())
+  const group = groups.getOrInsertComputed(groupId, createGroup)
   const { callers, places } = group
   const number = ++group.callCount
   let callsBeforeRead = number
@@ -97,7 +84,7 @@ export function waitInSharedPlace<Held>(
   place.outcome.then(onSettled, onSettled)
   const caller: Caller = {
     number,
-    tokenFloor: policy.allowsPassing ? Number.POSITIVE_INFINITY : 0,
+    tokenFloor: request.policy.allowsPassing ? Number.POSITIVE_INFINITY : 0,
     waiting: callerWait,
     resolve: () => {},
   }
@@ -111,6 +98,16 @@ export function waitInSharedPlace<Held>(
       if (index >= 0) assign(index, findSparePlace(group, index)).waiting.end(error)
     })
   })
+}
+
+function createGroup(): Group {
+  return { callCount: 0, callers: [], places: [] }
+}
+
+/** The length tells the value from the label. A reentrant caller's owner is its value. */
+function toGroupId({ label, value, shareAs }: KeyRequest): string {
+  const text = typeof value === 'string' ? `t${value}` : `b${Buffer.from(value).toString('base64')}`
+  return `${shareAs === undefined ? '' : 'shared '}${text.length} ${text}${label}`
 }
 
 /** Returns the index of the place that is left over if the caller at this index leaves. */

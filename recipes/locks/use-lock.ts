@@ -1,9 +1,10 @@
 /** Runs a callback while a lock or a permit is held. */
 
 import { checkObject, checkPositive } from '../../client/internal.js'
-import type { Callback, CallbackTerms } from '../core/callbacks/callback.js'
+import type { Callback } from '../core/callbacks/callback.js'
 import { checkHandler } from '../core/checks/values.js'
-import type { Owner } from '../core/owner.js'
+import type { Scope } from '../core/scope/scope.js'
+import type { RetainTerms } from './lock-handle.js'
 
 /** How long a coordinator's locks wait for other holders by default, in milliseconds. */
 export const LOCK_WAIT_MS = 10_000
@@ -26,30 +27,30 @@ interface Releasable extends AsyncDisposable {
   readonly released: boolean
   /** The read lock into which a write lock has been downgraded. */
   readonly successor?: Releasable | undefined
-  retain(terms: CallbackTerms): Callback
+  retain(terms: RetainTerms): Callback
   release(): Promise<void>
 }
 
 /**
- * Acquires a lock with the other options, calls `work` with its handle, and releases it. With an
- * `owner`, it also releases the read lock of a downgrade, unless `work` returns that lock.
+ * Acquires a lock with the other options, calls `work` with its handle, and releases it. Under a
+ * coordinator, it also releases the read lock of a downgrade, unless `work` returns that lock.
  *
  * @throws the error thrown by `work`.
  * @throws {LostError} if the lock was lost before `work` finished successfully.
  */
 export async function useLock<Handle extends Releasable, Options extends object, T>(
+  scope: Scope,
   acquire: (options: Options) => Promise<Handle>,
   work: (handle: Handle) => T | Promise<T>,
   options: Options & HandlerTimeoutOptions,
-  owner?: Owner,
 ): Promise<T> {
   checkHandler(work, 'work')
   checkObject(options, 'The options')
   const { handlerTimeoutMs: timeoutMs, ...wait } = options
   if (timeoutMs !== undefined) checkPositive(timeoutMs, 'handlerTimeoutMs')
   const handle = await acquire(wait as Options)
-  const callback = handle.retain({ owner, timeoutMs })
-  const getLast = () => (owner && handle.successor) ?? handle
+  const callback = handle.retain({ scope, timeoutMs })
+  const getLast = () => (scope.parent && handle.successor) ?? handle
   try {
     const result = await callback.run(() => work(handle))
     if (!getLast().released && (result === undefined || result !== handle.successor))
@@ -60,7 +61,7 @@ export async function useLock<Handle extends Releasable, Options extends object,
     // The caller gets the first error.
     await Promise.resolve(getLast()[Symbol.asyncDispose]()).catch(() => {})
     callback.end()
-    throw owner ? await owner.rethrow(error) : error
+    return await scope.rethrow(error)
   } finally {
     callback.end()
   }

@@ -1,7 +1,9 @@
 /** Callers that wait for the same condition. */
 
 import type { Keyspace } from '../../client/index.js'
-import { type Obstacle, WaitContext, type WaitOptions } from '../core/waiting/wait-context.js'
+import { limitCall, type WaitOptions } from '../core/waiting/limits.js'
+import { runWait } from '../core/waiting/wait-context.js'
+import type { Obstacle } from '../core/waiting/wait-timeout.js'
 
 /** Resolves or rejects all waiting callers at once. */
 export class Waiters {
@@ -23,14 +25,11 @@ export class Waiters {
    *   error passed to {@link reject}.
    */
   async wait(options: WaitOptions, getObstacle: () => Obstacle | undefined): Promise<void> {
-    const waiting = new WaitContext(this.#client, options, this.#label)
-    try {
+    const limits = limitCall(this.#client, options, Number.POSITIVE_INFINITY)
+    await runWait(this.#client, { label: this.#label, getObstacle }, limits, (waiting) => {
       waiting.throwIfEnded()
-      waiting.setObstacle(getObstacle)
-      await this.#waitForResult(waiting.signal)
-    } finally {
-      waiting.close()
-    }
+      return this.#waitForResult(waiting.signal)
+    })
   }
 
   /** Resolves all waiting callers. */

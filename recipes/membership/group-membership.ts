@@ -15,9 +15,10 @@ import {
 } from '../../client/index.js'
 import {
   checkBoolean,
-  checkOptionNames,
+  checkOptions,
   type Known,
   type Listener,
+  type OptionTable,
   TypedEvents,
 } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
@@ -29,15 +30,15 @@ import {
   FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { CLOSE_TIMEOUT_MS } from '../core/session/closing.js'
-import { defaultToExit, RELEASE_NAMES } from '../core/session/release-options.js'
+import { Scope } from '../core/scope/scope.js'
+import { defaultToExit, RELEASE_OPTIONS } from '../core/session/release-options.js'
 import {
   resolveSessionSource,
   type SessionSourceOptions,
 } from '../core/session/resolve-session-source.js'
 import type { SessionSource } from '../core/session/source.js'
-import { checkWaitOptions, type WaitOptions } from '../core/waiting/wait-context.js'
+import { WAIT_OPTIONS, type WaitOptions } from '../core/waiting/limits.js'
+import { CLOSE_TIMEOUT_MS } from '../core/waiting/time-limit.js'
 import { type GroupEvents, GroupMember } from './group-member.js'
 import { type MemberChange, MemberList } from './member-list.js'
 import { PersistentNode } from './persistent-node.js'
@@ -55,17 +56,20 @@ export interface GroupOptions<T> extends SessionSourceOptions {
   readonly takeOver?: boolean | undefined
 }
 
-/** Names of the {@link GroupOptions}. */
-const OPTION_NAMES: Known<keyof GroupOptions<unknown>> = {
-  memberId: true,
+const OPTIONS: OptionTable<GroupOptions<unknown>> = {
+  memberId: checkSegment,
   codec: true,
-  takeOver: true,
+  takeOver: checkBoolean,
   sessions: true,
   ttlSeconds: true,
-  ...RELEASE_NAMES,
+  ...RELEASE_OPTIONS,
 }
 
-const READ_NAMES: Known<keyof ConsistentRead> = { consistent: true, signal: true, timeoutMs: true }
+const READ_OPTIONS: OptionTable<ConsistentRead> = {
+  consistent: true,
+  signal: true,
+  timeoutMs: true,
+}
 
 const EVENTS: Known<keyof GroupEvents<unknown>> = {
   join: true,
@@ -120,7 +124,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
   readonly #failureReporter: FailureReporter
   readonly #listFailureReporter: FailureReporter
   #closing: Promise<void> | undefined
-  readonly #pending: PendingWork
+  readonly #scope: Scope
 
   /**
    * Creates the group without sending anything.
@@ -130,20 +134,18 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    */
   constructor(client: Keyspace, name: string, options: GroupOptions<T> = {}) {
     checkClient(client)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { memberId, codec = json<T>(), takeOver = false } = options
     checkName(name, 'The name of a group')
-    if (memberId !== undefined) checkSegment(memberId, 'memberId')
     checkCodec(codec, ['encode', 'decode'])
-    checkBoolean(takeOver, 'takeOver')
     const { sessions, ownsSessions } = resolveSessionSource(client, options, defaultToExit)
     this.client = client
     this.name = name
-    this.#pending = new PendingWork(client, name)
+    this.#scope = new Scope(client, name)
     this.#events = new TypedEvents(
       EVENTS,
       logListenerErrors(client, `the group '${name}'`),
-      this.#pending,
+      this.#scope.work,
     )
     this.memberId = memberId
     this.#codec = codec
@@ -205,7 +207,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    *   `cancelled`, `permission-denied`, `closed`, ….
    */
   async join(payload: T, options: WaitOptions = {}): Promise<void> {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     this.#checkOpen()
     if (this.memberId === undefined)
       throw new ConclaveError(
@@ -229,7 +231,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `failed-precondition`: not joined. Otherwise the same as {@link join}.
    */
   async update(payload: T, options: WaitOptions = {}): Promise<void> {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     this.#checkOpen()
     if (this.#node === undefined)
       throw new ConclaveError('failed-precondition', `Not in '${this.name}'. Call join() first.`)
@@ -252,7 +254,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `permission-denied`, `too-many-keys`, `closed`, ….
    */
   async ready(options: CacheWait = {}): Promise<number> {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     const list = this.#getMemberList()
     await list.ready(options)
     return list.revision
@@ -277,7 +279,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
   members(options?: PresentRead): GroupMember<T>[]
   members(options: ConsistentRead): Promise<GroupMember<T>[]>
   members(options?: PresentRead | ConsistentRead): GroupMember<T>[] | Promise<GroupMember<T>[]> {
-    checkOptionNames(options ?? {}, READ_NAMES)
+    checkOptions(options ?? {}, READ_OPTIONS)
     const list = this.#getMemberList()
     return options?.consistent === true ? list.readMembers(options) : list.members()
   }
@@ -287,7 +289,7 @@ export class GroupMembership<T = unknown> implements AsyncDisposable {
    * {@link leave}.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#pending.finishAfter(0, () => this.#close())
+    this.#closing ??= this.#scope.work.finishAfter(0, () => this.#close())
     return this.#closing
   }
 

@@ -9,7 +9,7 @@ import type {
   KeyValue,
 } from '../../client/index.js'
 import type { FailureReporter } from '../core/failure-reporter.js'
-import { withClientTimeout } from '../core/waiting/wait-context.js'
+import { withClientTimeout } from '../core/waiting/limits.js'
 import type { GroupMember } from './group-member.js'
 
 /** A change to a member's key. */

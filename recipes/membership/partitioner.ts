@@ -3,11 +3,12 @@
 import type { CacheWait } from '../../client/index.js'
 import {
   checkFunction,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
   type Known,
   type Listener,
+  type OptionTable,
   TypedEvents,
   toError,
 } from '../../client/internal.js'
@@ -31,8 +32,7 @@ export interface PartitionerOptions<T> {
   readonly weightOf?: ((member: GroupMember<T>) => number) | undefined
 }
 
-/** Names of the {@link PartitionerOptions}. */
-const OPTION_NAMES: Known<keyof PartitionerOptions<unknown>> = { weightOf: true }
+const OPTIONS: OptionTable<PartitionerOptions<unknown>> = { weightOf: true }
 
 const GROUP_EVENTS = ['join', 'leave', 'update'] as const
 const PRESENCE_EVENTS = ['present', 'absent'] as const
@@ -131,7 +131,7 @@ export class Partitioner<T = unknown> implements AsyncDisposable {
   constructor(group: GroupMembership<T>, options: PartitionerOptions<T> = {}) {
     if (typeof group?.members !== 'function')
       throw invalidArgument(`group must be a GroupMembership, not ${describeValue(group)}.`)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { weightOf = () => 1 } = options
     checkFunction(weightOf, 'weightOf')
     this.group = group

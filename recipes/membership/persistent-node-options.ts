@@ -1,9 +1,9 @@
 /** Options and events of persistent nodes. */
 
 import type { KeyValue, ValueCodec } from '../../client/index.js'
-import type { Known } from '../../client/internal.js'
+import type { OptionTable } from '../../client/internal.js'
 import type { RecoveryEvents } from '../core/failure-reporter.js'
-import { RELEASE_NAMES } from '../core/session/release-options.js'
+import { RELEASE_OPTIONS } from '../core/session/release-options.js'
 import type { SessionSourceOptions } from '../core/session/resolve-session-source.js'
 import type { AbsenceReason } from './key-reconciler.js'
 
@@ -27,14 +27,14 @@ export interface PersistentNodeOptions<T> extends SessionSourceOptions {
   readonly takeOver?: ((holder: KeyValue) => boolean | Promise<boolean>) | undefined
 }
 
-/** Names of the {@link PersistentNodeOptions}. */
-export const PERSISTENT_NODE_NAMES: Known<keyof PersistentNodeOptions<unknown>> = {
+/** The checks of the {@link PersistentNodeOptions}. */
+export const PERSISTENT_NODE_OPTIONS: OptionTable<PersistentNodeOptions<unknown>> = {
   mode: true,
   codec: true,
   takeOver: true,
   sessions: true,
   ttlSeconds: true,
-  ...RELEASE_NAMES,
+  ...RELEASE_OPTIONS,
 }
 
 /** Events of a {@link PersistentNode}. */

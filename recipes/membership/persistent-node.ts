@@ -11,7 +11,7 @@ import {
 } from '../../client/index.js'
 import {
   checkFunction,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   encodeValue,
   invalidArgument,
@@ -27,24 +27,19 @@ import { isTransient, NotHeldError, TakenError, withOutcomeUnknown } from '../co
 import {
   createEmittingListener,
   FAILURE_EVENTS,
-  FailureReporter,
+  type FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import type { Problems } from '../core/problems.js'
-import { waitWithCloseTimeout } from '../core/session/closing.js'
+import { Scope } from '../core/scope/scope.js'
 import { resolveSessionSource } from '../core/session/resolve-session-source.js'
 import type { SessionSource } from '../core/session/source.js'
-import {
-  checkWaitOptions,
-  type WaitOptions,
-  withClientTimeout,
-} from '../core/waiting/wait-context.js'
+import { WAIT_OPTIONS, type WaitOptions, withClientTimeout } from '../core/waiting/limits.js'
+import { waitWithCloseTimeout } from '../core/waiting/time-limit.js'
 import { Waiters } from '../locks/waiters.js'
 import { type AbsenceReason, KeyReconciler } from './key-reconciler.js'
 import { OwnKeyState } from './own-key-state.js'
 import {
-  PERSISTENT_NODE_NAMES,
+  PERSISTENT_NODE_OPTIONS,
   type PersistentNodeEvents,
   type PersistentNodeOptions,
 } from './persistent-node-options.js'
@@ -96,14 +91,13 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   #running: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #failureReporter: FailureReporter
-  /** @internal Receives the refusals from the next start on. */
-  problems: Problems | undefined
+  /** @internal Receives the refusals. A registration replaces it before the first start. */
+  scope: Scope
   #removeSessionListener = () => {}
   /**
    * Why the node stopped without `pause()` or `close()`: its client or session source was closed.
    */
   #endError: Error | undefined
-  readonly #pending: PendingWork
 
   /**
    * Creates the node without sending anything.
@@ -114,7 +108,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   constructor(client: Keyspace, key: string, value: T, options: PersistentNodeOptions<T> = {}) {
     checkClient(client)
     checkName(key, 'The key of a persistent node')
-    checkOptionNames(options, PERSISTENT_NODE_NAMES)
+    checkOptions(options, PERSISTENT_NODE_OPTIONS)
     const { mode = 'ephemeral', takeOver, codec = json<T>() } = options
     const { sessions, ownsSessions } = resolveSessionSource(client, options)
     if (mode !== 'ephemeral' && mode !== 'persistent')
@@ -123,11 +117,11 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
     checkCodec(codec, ['encode'])
     this.client = client
     this.key = key
-    this.#pending = new PendingWork(client, key)
+    this.scope = new Scope(client, key)
     this.#events = new TypedEvents(
       EVENTS,
       logListenerErrors(client, `the key ${key}`),
-      this.#pending,
+      this.scope.work,
     )
     this.#codec = codec
     this.#bytes = this.#encode(value)
@@ -211,7 +205,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    * @throws the same errors as {@link ready}.
    */
   async start(options: WaitOptions = {}): Promise<void> {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     this.begin()
     return this.#waitForWrite(options)
   }
@@ -229,7 +223,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    *   `failed-precondition`: the node is not started, or is paused; `closed`.
    */
   async ready(options: WaitOptions = {}): Promise<void> {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     if (this.#state === 'closed') throw createClosedError()
     if (this.#state !== 'started')
       throw new ConclaveError(
@@ -260,7 +254,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    *   {@link ready}.
    */
   async update(value: T, options: WaitOptions = {}): Promise<void> {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     if (this.#state === 'closed') throw createClosedError()
     this.#bytes = this.#encode(value)
     this.#value = copyData(value)
@@ -285,7 +279,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
 
   /** Puts the key back after {@link pause}. Throws the same errors as {@link ready}. */
   async resume(options: WaitOptions = {}): Promise<void> {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     if (this.#state === 'paused') this.#startRun()
     return this.#waitForWrite(options)
   }
@@ -297,7 +291,7 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `unavailable`: a persistent key may still exist.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#pending.finishAfter(0, () => this.#close())
+    this.#closing ??= this.scope.work.finishAfter(0, () => this.#close())
     return this.#closing
   }
 
@@ -333,7 +327,6 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   #startRun(): void {
     this.#state = 'started'
     this.#failureReporter = this.#createFailureReporter()
-    this.#failureReporter.share(this.problems, 'registration', this.key, () => !this.problem)
     this.#removeSessionListener = this.#sessions.failureReporter.addListener(
       createEmittingListener(this.#events),
     )
@@ -391,9 +384,10 @@ export class PersistentNode<T = unknown> implements AsyncDisposable {
   }
 
   #createFailureReporter(): FailureReporter {
-    return new FailureReporter(
-      this.client,
+    return this.scope.createReporter(
+      'registration',
       `Putting the key ${this.key}`,
+      () => !this.problem,
       createEmittingListener(this.#events),
     )
   }

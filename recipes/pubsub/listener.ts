@@ -3,7 +3,7 @@
 import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
   checkNotNegative,
-  checkOptionNames,
+  checkOptions,
   computeBackoffMs,
   getDelayClock,
   messageOf,
@@ -14,11 +14,11 @@ import { Callback, type Outcome, STOP_TIMEOUT_MS } from '../core/callbacks/callb
 import { isTransient } from '../core/errors.js'
 import { FailureReporter } from '../core/failure-reporter.js'
 import { LimitedLog } from '../core/limited-log.js'
-import type { Owner } from '../core/owner.js'
 import { onAbort } from '../core/retry/abort.js'
+import type { Scope } from '../core/scope/scope.js'
 import { RetainedKeys, type RetainingSession } from '../core/session/retained-keys.js'
+import type { WaitOptions } from '../core/waiting/limits.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
-import type { WaitOptions } from '../core/waiting/wait-context.js'
 import { isUnrecoverable } from '../queue/errors.js'
 import type { TopicSubscription } from './ready-subscription.js'
 import type { MissedMessages, OnRefusal, TopicMessage } from './subscription.js'
@@ -56,7 +56,7 @@ interface Cursor {
 export class Listener<T> implements TopicListener {
   readonly #client: Keyspace
   readonly #name: string
-  readonly #owner: Owner | undefined
+  readonly #scope: Scope
   readonly #cursor: Cursor | undefined
   readonly #refusals: FailureReporter
   readonly #failures: FailureReporter
@@ -71,19 +71,16 @@ export class Listener<T> implements TopicListener {
   #callback: Callback | undefined
   /** Undefined until the subscription is ready. */
   #running: Promise<void> | undefined
-  #leaveOwner: (() => void) | undefined
+  #leaveParent: (() => void) | undefined
 
-  constructor(
-    { client, name }: { readonly client: Keyspace; readonly name: string },
-    owner: Owner | undefined,
-    cursor: Cursor | undefined,
-  ) {
+  constructor(scope: Scope, cursor: Cursor | undefined) {
+    const { client, name } = scope
     this.#client = client
     this.#name = name
-    this.#owner = owner
+    this.#scope = scope
     this.#cursor = cursor
-    this.#refusals = new FailureReporter(client, `Listening to '${name}'`)
-    this.#refusals.share(owner?.problems, 'subscription', name, () => this.#isClosed)
+    const isClosed = () => this.#isClosed
+    this.#refusals = scope.createReporter('subscription', `Listening to '${name}'`, isClosed)
     this.#failures = new FailureReporter(client, `A handler of the topic '${name}'`)
     this.#skips = new LimitedLog(client)
     const [retained, renewalEnded] = [new RetainedKeys(), new AbortController().signal]
@@ -96,9 +93,8 @@ export class Listener<T> implements TopicListener {
     handler: TopicHandler<T>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    const owner = this.#owner
-    if (owner?.mayStart() === false) return
-    this.#leaveOwner = owner?.add({
+    if (!this.#scope.mayStart()) return
+    this.#leaveParent = this.#scope.join({
       listProblems: () => [this.#refusals.problem],
       drain: (drainMs) => this.close({ drainMs }),
     })
@@ -114,12 +110,12 @@ export class Listener<T> implements TopicListener {
       this.#running = runInCleanContext(() => this.#run(messages, handler, signal))
     } catch (error) {
       await this.close()
-      if (!owner?.isClosingOnSignal) throw error
+      if (!this.#scope.parent?.isClosingOnSignal) throw error
     }
   }
 
   async close(options: { readonly drainMs?: number | undefined } = {}): Promise<void> {
-    checkOptionNames(options, { drainMs: true })
+    checkOptions(options, { drainMs: true })
     const { drainMs = DRAIN_MS } = options
     checkNotNegative(drainMs, 'drainMs')
     this.#closing.abort()
@@ -128,7 +124,7 @@ export class Listener<T> implements TopicListener {
     const text = `The listener of '${this.#name}' is closing. Return from its handler.`
     this.#callback?.abort('closing', new ConclaveError('closed', text))
     await this.#running
-    this.#leaveOwner?.()
+    this.#leaveParent?.()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -155,7 +151,7 @@ export class Listener<T> implements TopicListener {
     }
     this.#closing.abort()
     leaveSignal?.()
-    this.#leaveOwner?.()
+    this.#leaveParent?.()
   }
 
   /** Repeats a message until it is handled or skipped. Returns false if the listener closes before. */
@@ -182,8 +178,8 @@ export class Listener<T> implements TopicListener {
 
   /** Calls the handler once, and reports its error. Returns undefined if its signal has aborted. */
   async #handle(message: TopicMessage<T>, handler: TopicHandler<T>): Promise<Outcome | undefined> {
-    const [name, owner] = [this.#name, this.#owner]
-    const callback = new Callback(this.#session, name, { kind: 'message', name }, { owner })
+    const name = this.#name
+    const callback = new Callback(this.#scope, this.#session, name, { kind: 'message', name })
     this.#callback = callback
     const outcome = await new Promise<Outcome>((onEnd) => {
       callback.start(() => handler(message, callback.signal), onEnd)
@@ -228,6 +224,6 @@ export class Listener<T> implements TopicListener {
     const { clock } = this.#client
     const untilMs = clock.now() + MISSED_MS
     const lasts = () => !this.#isClosed && clock.now() < untilMs
-    this.#owner?.problems.add('subscription', this.#name, error, lasts)
+    this.#scope.report('subscription', error, lasts)
   }
 }

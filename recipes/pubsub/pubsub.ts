@@ -17,26 +17,24 @@ import {
 import {
   checkInteger,
   checkObject,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   encodeValue,
   invalidArgument,
-  type Known,
   leavable,
+  type OptionTable,
   recognizeCopies,
 } from '../../client/internal.js'
 import { checkClient, checkCodec, checkHandler, checkInternalCall } from '../core/checks/values.js'
+import { commit, commitUntil } from '../core/commits/commit.js'
 import { hasCode, withOutcomeUnknown } from '../core/errors.js'
 import { getClientBuffer, type OutageBuffer } from '../core/outage/outage-buffer.js'
 import type { LinedWrite } from '../core/outage/write-line.js'
-import type { Owner } from '../core/owner.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { trackMethods } from '../core/pending/track-methods.js'
-import { retryUntilSettled } from '../core/retry/retry-until-settled.js'
-import { runOperation } from '../core/waiting/operation.js'
-import { runRequests } from '../core/waiting/run-requests.js'
-import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../core/waiting/wait-for-change.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
+import { Scope } from '../core/scope/scope.js'
+import { trackMethods } from '../core/scope/track-methods.js'
+import { limitCall, WAIT_OPTIONS, type WaitOptions } from '../core/waiting/limits.js'
+import { runWait } from '../core/waiting/wait-context.js'
 import { Cleaner } from './cleaner.js'
 import { Listener, type TopicHandler, type TopicListener } from './listener.js'
 import { Publisher } from './publisher.js'
@@ -73,7 +71,7 @@ export interface TopicOptions<Out, In = Out> {
   readonly retention?: Retention | undefined
 }
 
-const OPTION_NAMES: Known<keyof TopicOptions<unknown, unknown>> = { codec: true, retention: true }
+const OPTIONS: OptionTable<TopicOptions<unknown, unknown>> = { codec: true, retention: true }
 
 /** Options for {@link Topic.subscribe} and {@link Topic.listen}. */
 export interface SubscribeOptions {
@@ -95,7 +93,7 @@ export interface SubscribeOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const SUBSCRIBE_NAMES: Known<keyof SubscribeOptions> = { from: true, signal: true }
+const SUBSCRIBE_OPTIONS: OptionTable<SubscribeOptions> = { from: true, signal: true }
 
 /** Upper bound on the size of a value, in bytes. etcd accepts requests of up to 1.5 MiB. */
 const VALUE_BYTES_MAX = 1024 * 1024
@@ -125,11 +123,10 @@ export class Topic<Out, In = Out> {
   readonly #cleaner: Cleaner
   readonly #publisher: Publisher
   readonly #buffer: OutageBuffer
-  readonly #owner: Owner | undefined
-  readonly #pending: PendingWork
+  readonly #scope: Scope
 
   static {
-    trackMethods(Topic.prototype, (one) => one.#pending, ['publish', 'length'])
+    trackMethods(Topic.prototype, (one) => one.#scope.work, ['publish', 'length'])
   }
 
   /**
@@ -140,10 +137,10 @@ export class Topic<Out, In = Out> {
     client: Keyspace,
     name: string,
     options: TopicOptions<Out, In> = {},
-    /** @internal */ owner?: Owner,
+    /** @internal */ parent?: CoordinatorScope,
   ) {
     checkClient(client)
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { codec, retention } = options
     if (codec !== undefined) checkCodec(codec, ['encode', 'decode'])
     const rule = readRetention(retention)
@@ -154,9 +151,8 @@ export class Topic<Out, In = Out> {
     this.#codec = codec ?? (json<unknown>() as unknown as ValueCodec<Out, In>)
     this.#cleaner = new Cleaner(this.#store, rule)
     this.#publisher = new Publisher(this.#store, rule, this.#cleaner)
-    this.#owner = owner
-    this.#buffer = owner?.buffer ?? getClientBuffer(client)
-    this.#pending = new PendingWork(client, name)
+    this.#buffer = parent?.buffer ?? getClientBuffer(client)
+    this.#scope = new Scope(client, name, parent)
   }
 
   /**
@@ -179,7 +175,7 @@ export class Topic<Out, In = Out> {
    *   `cancelled`, `permission-denied`, ….
    */
   async publish(value: In, options: WaitOptions = {}): Promise<number> {
-    this.#owner?.checkBefore('closed')
+    this.#scope.checkAccepts('everything')
     const encoded = encodeValue(this.#codec, value)
     const bytes = Buffer.byteLength(encoded)
     if (bytes > VALUE_BYTES_MAX) {
@@ -187,10 +183,12 @@ export class Topic<Out, In = Out> {
       throw new ConclaveError('request-too-large', text)
     }
     const info = { label: `the publish request to the topic '${this.name}'` }
-    checkOptionNames(options, WAIT_NAMES)
+    checkOptions(options, WAIT_OPTIONS)
     const write = { ...info, bytes, line: this.name, data: undefined, countRound }
-    return this.#buffer.run(write, options, (waiting, turn) =>
-      this.#publisher.publish(encoded, waiting, turn),
+    return this.#buffer.run(
+      write,
+      limitCall(this.client, options, this.#buffer.timeoutMs),
+      (waiting, turn) => this.#publisher.publish(encoded, waiting, turn),
     )
   }
 
@@ -227,17 +225,13 @@ export class Topic<Out, In = Out> {
     checkHandler(handler)
     const subscribe = (onRefusal: OnRefusal) => this.#subscribe(options, onRefusal)
     const { from, signal } = this.#readOptions(options)
-    const listener = new Listener<Out>(
-      this,
-      this.#owner,
-      from instanceof TopicCursor ? from : undefined,
-    )
-    await listener.start(subscribe, handler, signal).catch(this.#owner?.rethrow)
+    const listener = new Listener<Out>(this.#scope, from instanceof TopicCursor ? from : undefined)
+    await listener.start(subscribe, handler, signal).catch((error) => this.#scope.rethrow(error))
     return listener
   }
 
   #readOptions(options: SubscribeOptions) {
-    checkOptionNames(options, SUBSCRIBE_NAMES)
+    checkOptions(options, SUBSCRIBE_OPTIONS)
     const { from = 'new', signal } = options
     const isNamed = from === 'new' || from === 'oldest' || from instanceof TopicCursor
     if (!isNamed && !(Number.isSafeInteger(from) && from >= 1))
@@ -280,8 +274,8 @@ export class Topic<Out, In = Out> {
     end: () => void,
     hooks: SubscriptionHooks,
   ): AsyncGenerator<TopicMessage<Out>, void, undefined> {
-    this.#owner?.checkBefore('closed')
-    const leaveOwner = this.#owner?.add({ end })
+    this.#scope.checkAccepts('everything')
+    const leaveParent = this.#scope.join({ end })
     const start = { mayHaveStoredCursor: false }
     const onListed = () => {
       start.mayHaveStoredCursor = false
@@ -293,12 +287,12 @@ export class Topic<Out, In = Out> {
         ...hooks,
         onListed,
       }).messages()
-      const isWatched = this.#owner !== undefined || hooks.onRefusal !== undefined
-      yield* isWatched ? watchSubscriber(this, this.#owner?.problems, all, signal) : all
+      const isWatched = this.#scope.parent !== undefined || hooks.onRefusal !== undefined
+      yield* isWatched ? watchSubscriber(this.#scope, all, signal) : all
     } catch (error) {
       throw start.mayHaveStoredCursor ? withOutcomeUnknown(error) : error
     } finally {
-      leaveOwner?.()
+      leaveParent?.()
     }
   }
 
@@ -315,7 +309,7 @@ export class Topic<Out, In = Out> {
       return from.start(signal, start)
     }
     const shouldStop = () => signal.aborted || this.client.closed
-    const revision = await retryUntilSettled(this.client, shouldStop, read, signal)
+    const revision = await commitUntil(this.client, shouldStop, read, signal)
     if (revision !== undefined) return revision
     throw createAbortError(this.name, signal)
   }
@@ -343,12 +337,12 @@ export class TopicCursor {
   readonly #key: string
   readonly #floorKey: string
   readonly #cleaner: Cleaner
-  readonly #pending: PendingWork
+  readonly #scope: Scope
   /** @internal Set from `forget()` until the next start, so that a listener does not store it again. */
   isForgotten = false
 
   static {
-    trackMethods(TopicCursor.prototype, (one) => one.#pending, ['position', 'ack', 'forget'])
+    trackMethods(TopicCursor.prototype, (one) => one.#scope.work, ['position', 'ack', 'forget'])
   }
 
   /** @internal */
@@ -358,7 +352,7 @@ export class TopicCursor {
     this.#key = key
     this.#floorKey = store.floorKey
     this.#cleaner = cleaner
-    this.#pending = new PendingWork(store.client, key)
+    this.#scope = new Scope(store.client, key)
   }
 
   /** @internal Stores the cursor if it is new. Returns the first revision to deliver. */
@@ -396,8 +390,8 @@ export class TopicCursor {
     checkInteger(message.revision, 'message.revision', 1)
     const value = formatRevision(message.revision)
     const info = { label: `the update of the cursor '${this.#key}'` }
-    await runOperation(this.#client, info, withClientTimeout(this.#client, options), (waiting) =>
-      retryWhileWaiting(waiting, () =>
+    await runWait(this.#client, info, limitCall(this.#client, options), (waiting) =>
+      commit(waiting, () =>
         this.#client
           .txn()
           .if(compare(this.#key).value('>', value))
@@ -419,10 +413,15 @@ export class TopicCursor {
     const { signal, timeoutMs } = options
     this.isForgotten = true
     const info = { label: `the deletion of the cursor '${this.#key}'` }
-    await runRequests(this.#client, info, { signal, timeoutMs }, async (waiting) => {
-      await this.#client.kv.delete(this.#key, options)
-      await waiting.race(this.#cleaner.dropUnneeded(), 0).catch(() => {})
-    })
+    await runWait(
+      this.#client,
+      info,
+      limitCall(this.#client, { signal, timeoutMs }),
+      async (waiting) => {
+        await this.#client.kv.delete(this.#key, options)
+        await waiting.race(this.#cleaner.dropUnneeded(), 0).catch(() => {})
+      },
+    )
   }
 }
 recognizeCopies({ TopicCursor })

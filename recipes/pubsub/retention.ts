@@ -4,10 +4,10 @@ import type { KeyValue } from '../../client/index.js'
 import {
   checkInteger,
   checkObject,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 
 /** Which messages a topic keeps. */
@@ -32,7 +32,7 @@ export interface RetentionRule {
   readonly ageMs: number
 }
 
-const RETENTION_NAMES: Known<keyof Retention> = { count: true, ageMs: true }
+const RETENTION_OPTIONS: OptionTable<Retention> = { count: true, ageMs: true }
 const AGE_MS_MIN = 1_000
 
 /** What a topic without a retention keeps, besides the messages that a cursor has not read. */
@@ -48,7 +48,7 @@ export const RETAINED_COUNT_MAX = 100_000
  */
 export function readRetention(retention: Retention = {}): RetentionRule | undefined {
   checkObject(retention, 'retention', '{ count: 500 }')
-  checkOptionNames(retention, RETENTION_NAMES)
+  checkOptions(retention, RETENTION_OPTIONS)
   if (retention.count === undefined && retention.ageMs === undefined) return undefined
   const { count = RETAINED_COUNT_MAX, ageMs = DEFAULT_RETENTION.ageMs } = retention
   checkInteger(count, 'retention.count', 1, RETAINED_COUNT_MAX)

@@ -1,6 +1,6 @@
 /** Drops the messages that a topic no longer keeps, when no new message makes a cleanup due. */
 
-import { noteResponse } from '../core/waiting/run-requests.js'
+import { noteResponse } from '../core/waiting/responses.js'
 import { DEFAULT_RETENTION, type RetentionRule } from './retention.js'
 import { type CleanupListing, parsePublishedMs, type TopicStore } from './topic-store.js'
 

@@ -1,8 +1,8 @@
 /** Reports a subscriber that has missed messages, or does not come back for the next one. */
 
-import type { Keyspace, Timer } from '../../client/index.js'
+import type { Timer } from '../../client/index.js'
 import { LimitedLog } from '../core/limited-log.js'
-import type { Problems } from '../core/problems.js'
+import type { Scope } from '../core/scope/scope.js'
 import type { TopicMessage } from './subscription.js'
 
 /** A subscriber counts as stalled after one to two such times with one message, in milliseconds. */
@@ -12,17 +12,17 @@ export const MISSED_MS = 3_600_000
 
 /** Yields the same messages. */
 export async function* watchSubscriber<T>(
-  { client, name }: { readonly client: Keyspace; readonly name: string },
-  problems: Problems | undefined,
+  scope: Scope,
   messages: AsyncIterable<TopicMessage<T>>,
   signal: AbortSignal,
 ): AsyncGenerator<TopicMessage<T>, void, undefined> {
+  const { client, name } = scope
   const { clock } = client
   let current: TopicMessage<T> | undefined
   let timer: Timer | undefined
   const report = (code: string, text: string, lasts: () => boolean) => {
     LimitedLog.of(client).warn(code, name, text)
-    problems?.add('subscription', name, text, () => !signal.aborted && lasts())
+    scope.report('subscription', text, () => !signal.aborted && lasts())
   }
   /** One timer serves many messages, so that a fast subscriber pays for none. */
   const check = (before?: TopicMessage<T>) => {

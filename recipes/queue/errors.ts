@@ -2,7 +2,7 @@
 
 import { ConclaveError } from '../../client/index.js'
 import {
-  checkOptionNames,
+  checkOptions,
   describeValue,
   readProperty,
   recognizeCopies,
@@ -40,7 +40,7 @@ export class UnrecoverableError extends ConclaveError {
     message = 'The item cannot be processed.',
     options: { readonly cause?: unknown } = {},
   ) {
-    checkOptionNames(options, { cause: true })
+    checkOptions(options, { cause: true })
     super('unrecoverable', message, { cause: options.cause })
   }
 }

@@ -38,13 +38,13 @@ async function countTxns(run: () => Promise<unknown>): Promise<number> {
 function enqueueWithEarlyTimeout(toOptions: (value: string) => ItemOptions) {
   const { client } = user.worker
   const target = { client, keys: new QueueKeys('q'), markers: getMarkerLeases(client, 'q', 300) }
-  const enqueue = (value: string, waiting = new WaitContext(client, {}, value)) =>
+  const enqueue = (value: string, waiting = new WaitContext(client, { label: value })) =>
     insertItems(
       target,
       [createNewItem(client, { codec: json(), isRemembered: true }, value, toOptions(value))],
       waiting,
     )
-  const waiting = new WaitContext(client, {}, 'x')
+  const waiting = new WaitContext(client, { label: 'x' })
   const first = enqueue('x', waiting)
   const others = Promise.all([enqueue('y'), enqueue('z')])
   return { first, others, timeOut: () => waiting.timeOut(1) }

@@ -1,12 +1,16 @@
 /** The options of a queue and of its calls. */
 
 import type { ValueCodec } from '../../client/index.js'
-import type { Known } from '../../client/internal.js'
+import type { OptionTable } from '../../client/internal.js'
 import type { SessionOptions } from '../core/session/options.js'
-import { RELEASE_NAMES, type ReleaseOptions } from '../core/session/release-options.js'
-import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
-import { WAIT_LIMIT_NAMES, type WaitLimitOptions } from '../core/waiting/wait-limit.js'
-import { ITEM_NAMES } from './producer/new-item.js'
+import { RELEASE_OPTIONS, type ReleaseOptions } from '../core/session/release-options.js'
+import {
+  WAIT_LIMIT_OPTIONS,
+  WAIT_OPTIONS,
+  type WaitLimitOptions,
+  type WaitOptions,
+} from '../core/waiting/limits.js'
+import { ITEM_OPTIONS } from './producer/new-item.js'
 import type { KeepOptions } from './store/keep.js'
 import type { RetryOptions } from './worker/retry-rule.js'
 
@@ -51,7 +55,7 @@ export interface QueueOptions<Out = unknown, In = Out>
   readonly keep?: KeepOptions | undefined
 }
 
-export const QUEUE_OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
+export const QUEUE_OPTIONS: OptionTable<QueueOptions<unknown, unknown>> = {
   codec: true,
   lengthMax: true,
   dedupSeconds: true,
@@ -61,7 +65,7 @@ export const QUEUE_OPTION_NAMES: Known<keyof QueueOptions<unknown, unknown>> = {
   backoffMaxMs: true,
   backoffMs: true,
   ttlSeconds: true,
-  ...RELEASE_NAMES,
+  ...RELEASE_OPTIONS,
   marginMs: true,
   blockedMsMax: true,
   owner: true,
@@ -88,18 +92,18 @@ export interface EnqueueOptions extends WaitOptions {
   readonly waitMs?: number | undefined
 }
 
-export const ENQUEUE_NAMES: Known<keyof EnqueueOptions> = {
+export const ENQUEUE_OPTIONS: OptionTable<EnqueueOptions> = {
   whenFull: true,
   waitMs: true,
   signal: true,
   timeoutMs: true,
 }
 
-export const ENQUEUE_ITEM_NAMES = { ...ITEM_NAMES, ...ENQUEUE_NAMES }
+export const ENQUEUE_ITEM_OPTIONS = { ...ITEM_OPTIONS, ...ENQUEUE_OPTIONS }
 
-export const RUN_NAMES = { ...ITEM_NAMES, whenFull: true, ...WAIT_LIMIT_NAMES } as const
+export const RUN_OPTIONS = { ...ITEM_OPTIONS, whenFull: true, ...WAIT_LIMIT_OPTIONS } as const
 
-export const NEW_ITEM_NAMES = { ...ITEM_NAMES, value: true } as const
+export const NEW_ITEM_OPTIONS = { ...ITEM_OPTIONS, value: true } as const
 
 /** Options for {@link Queue.replace}. */
 export interface ReplaceOptions extends WaitOptions {
@@ -109,8 +113,8 @@ export interface ReplaceOptions extends WaitOptions {
   readonly delayMs?: number | undefined
 }
 
-export const REPLACE_NAMES: Known<keyof ReplaceOptions> = {
-  ...WAIT_NAMES,
+export const REPLACE_OPTIONS: OptionTable<ReplaceOptions> = {
+  ...WAIT_OPTIONS,
   priority: true,
   delayMs: true,
 }
@@ -121,4 +125,4 @@ export interface ClaimOptions extends WaitLimitOptions {
   readonly max?: number | undefined
 }
 
-export const CLAIM_NAMES: Known<keyof ClaimOptions> = { max: true, ...WAIT_LIMIT_NAMES }
+export const CLAIM_OPTIONS: OptionTable<ClaimOptions> = { max: true, ...WAIT_LIMIT_OPTIONS }

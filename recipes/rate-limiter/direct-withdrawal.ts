@@ -24,8 +24,8 @@ import { hasCode, isOutcomeUnknown } from '../core/errors.js'
 import { LOOK_INTERVAL_MS } from '../core/fairness/fair-access.js'
 import { EXACT } from '../core/fairness/line.js'
 import { isHeldBack, markWireBacklog } from '../core/no-room.js'
-import { trackRequest } from '../core/retry/unanswered-requests.js'
 import { getLeaseGroup } from '../core/session/lease-groups.js'
+import { trackRequest } from '../core/waiting/responses.js'
 import type { AtomicValue, AtomicValueChange } from '../counters/atomic-value.js'
 import {
   type Bucket,
@@ -118,7 +118,7 @@ export class DirectWithdrawal {
     }
     const { backlog } = this.#value
     if (backlog) markWireBacklog(request, backlog)
-    const settle = trackRequest(client)
+    const sent = trackRequest(client)
     try {
       const response = await commitWire(client, request, options)
       if (!response.succeeded) return toTxnResult(response).responses
@@ -138,7 +138,7 @@ export class DirectWithdrawal {
       if (isOutcomeUnknown(error)) throw error
       return undefined
     } finally {
-      settle()
+      sent.remove()
     }
   }
 

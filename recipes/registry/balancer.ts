@@ -14,11 +14,11 @@
 import { type Clock, ConclaveError, type Random } from '../../client/index.js'
 import {
   checkBoolean,
-  checkOptionNames,
+  checkOptions,
   checkString,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { compareStrings, SortedList } from '../core/sorted-list.js'
 import { BalancerTarget } from './balancer-target.js'
@@ -60,7 +60,7 @@ export interface PickOptions {
   readonly exclude?: Iterable<string> | undefined
 }
 
-export const PICK_NAMES: Known<keyof PickOptions> = { key: true, exclude: true }
+export const PICK_OPTIONS: OptionTable<PickOptions> = { key: true, exclude: true }
 
 /** What a balancer needs from its owner. */
 export interface BalancerDependencies {
@@ -154,7 +154,7 @@ export class Balancer {
    *   or the policy needs a key.
    */
   pick(options: PickOptions = {}): PickedInstance {
-    checkOptionNames(options, PICK_NAMES)
+    checkOptions(options, PICK_OPTIONS)
     const { key, exclude = NO_IDS } = options
     checkPickOptions(key, exclude)
     const excluded = this.#findTargets(exclude)

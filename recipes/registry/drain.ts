@@ -2,12 +2,11 @@
 
 import type { Keyspace } from '../../client/index.js'
 import {
+  checkFunction,
   checkNotNegative,
-  checkOptionalFunction,
-  checkOptionNames,
   checkPositive,
   checkSignal,
-  type Known,
+  type OptionTable,
   sleep,
 } from '../../client/internal.js'
 import { formatFailure, recordFailure } from '../core/failure-record.js'
@@ -24,21 +23,12 @@ export interface DrainOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const DRAIN_NAMES: Known<keyof DrainOptions> = {
-  waitMs: true,
-  idle: true,
-  timeoutMs: true,
-  signal: true,
-}
-
-/** @throws {ConclaveError} `invalid-argument`. */
-export function checkDrainOptions(options: DrainOptions): void {
-  checkOptionNames(options, DRAIN_NAMES)
-  const { waitMs, timeoutMs, idle, signal } = options
-  if (waitMs !== undefined) checkNotNegative(waitMs, 'waitMs')
-  if (timeoutMs !== undefined) checkPositive(timeoutMs, 'timeoutMs')
-  checkOptionalFunction(idle, 'idle')
-  checkSignal(signal)
+/** The checks of the {@link DrainOptions}. */
+export const DRAIN_OPTIONS: OptionTable<DrainOptions> = {
+  waitMs: checkNotNegative,
+  idle: checkFunction,
+  timeoutMs: checkPositive,
+  signal: checkSignal,
 }
 
 /** Calls the option `idle`, and waits for it. Logs a failure, and never rejects. */

@@ -13,11 +13,11 @@ import {
   type BackoffBounds,
   checkInteger,
   checkObject,
-  checkOptionNames,
+  checkOptions,
   computeBackoffMs,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../client/internal.js'
 import { type BackoffOptions, resolveBackoff } from '../core/checks/backoff.js'
 
@@ -33,7 +33,7 @@ export interface EjectionOptions extends BackoffOptions {
   readonly shareMax?: number | undefined
 }
 
-const OPTION_NAMES: Known<keyof EjectionOptions> = {
+const OPTIONS: OptionTable<EjectionOptions> = {
   failures: true,
   backoffMinMs: true,
   backoffMaxMs: true,
@@ -52,7 +52,7 @@ const BACKOFF: BackoffBounds = { minMs: 10_000, maxMs: 300_000 }
 /** @throws {ConclaveError} `invalid-argument`. */
 export function resolveEjectionRules(options: EjectionOptions): EjectionRules {
   checkObject(options, 'ejection', '{ failures: 5 }')
-  checkOptionNames(options, OPTION_NAMES)
+  checkOptions(options, OPTIONS)
   const { failures = 5, shareMax = 0.5 } = options
   checkInteger(failures, 'ejection.failures', 1)
   if (!(typeof shareMax === 'number' && shareMax >= 0 && shareMax <= 1))

@@ -17,13 +17,13 @@ import { ConclaveError, type Keyspace, type Timer } from '../../client/index.js'
 import {
   applyJitter,
   checkFunction,
-  checkOptionNames,
+  checkOptions,
   checkPositive,
   computeBackoffMs,
   describeValue,
   invalidArgument,
   isError,
-  type Known,
+  type OptionTable,
   omitUndefined,
   readProperty,
   runInCleanContext,
@@ -59,7 +59,7 @@ export interface HealthCheckOptions {
   readonly concurrency?: number | undefined
 }
 
-const OPTION_NAMES: Known<keyof HealthCheckOptions> = {
+const OPTIONS: OptionTable<HealthCheckOptions> = {
   everyMs: true,
   timeoutMs: true,
   failures: true,
@@ -356,7 +356,7 @@ function findProblem(result: unknown): string | undefined {
 
 /** @throws {ConclaveError} `invalid-argument`. */
 export function resolveCheckRules(options: HealthCheckOptions): CheckRules {
-  checkOptionNames(options, OPTION_NAMES)
+  checkOptions(options, OPTIONS)
   const defaults = { everyMs: 5_000, timeoutMs: 1_000, failures: 3, successes: 1, concurrency: 16 }
   const rules = { ...defaults, ...omitUndefined(options) }
   for (const [name, value] of Object.entries(rules)) checkPositive(value, name)

@@ -8,9 +8,8 @@
 
 import { domainToUnicode } from 'node:url'
 import { type Clock, ConclaveError, type Timer } from '../../client/index.js'
-import { getRunningClock } from '../../client/internal.js'
 import { hasCode } from '../core/errors.js'
-import { withTimeLimit } from '../core/waiting/time-limit.js'
+import { waitForCluster } from '../core/waiting/time-limit.js'
 import { findSpellings } from './find-spellings.js'
 import type { Registry } from './registry.js'
 import type { Service } from './service.js'
@@ -157,12 +156,11 @@ export class HttpServices {
       entry.search = { result, untilMs: Number.POSITIVE_INFINITY }
     }
     const message = `The cluster did not respond within ${timeoutMs} ms to the search for the service '${name}'. Check the endpoints and the cluster.`
-    const fail = () => Promise.reject(new ConclaveError('deadline-exceeded', message))
     const { result } = entry.search
     // The search has a limit of its own, and other requests may share it.
-    entry.spelling = await (timeoutMs < this.#readyTimeoutMs
-      ? withTimeLimit({ clock: getRunningClock(client.clock) }, result, timeoutMs, fail)
-      : result)
+    if (timeoutMs < this.#readyTimeoutMs && !(await waitForCluster(client, result, timeoutMs)))
+      throw new ConclaveError('deadline-exceeded', message)
+    entry.spelling = await result
     return entry.spelling
   }
 

@@ -3,12 +3,12 @@
 import {
   checkInteger,
   checkObject,
-  checkOptionNames,
+  checkOptions,
   checkString,
   describeValue,
   invalidArgument,
-  type Known,
   type Optional,
+  type OptionTable,
 } from '../../client/internal.js'
 import { checkSegment } from '../core/checks/names.js'
 import { parseAddress } from './address.js'
@@ -78,7 +78,7 @@ export interface NewInstance {
   readonly status?: InstanceStatus | undefined
 }
 
-const INSTANCE_NAMES: Known<keyof NewInstance> = {
+const INSTANCE_OPTIONS: OptionTable<NewInstance> = {
   name: true,
   id: true,
   address: true,
@@ -93,7 +93,7 @@ const INSTANCE_NAMES: Known<keyof NewInstance> = {
 /** Fields that can change while an instance is registered. */
 export type InstanceChange = Optional<Pick<Instance, 'status' | 'weight' | 'metadata'>>
 
-const CHANGE_NAMES: Known<keyof InstanceChange> = { status: true, weight: true, metadata: true }
+const CHANGE_OPTIONS: OptionTable<InstanceChange> = { status: true, weight: true, metadata: true }
 
 export const WEIGHT_MAX = 1_000_000
 const PORT_MAX = 65_535
@@ -105,7 +105,7 @@ const PORT_MAX = 65_535
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function createInstance(newInstance: NewInstance, id: () => string): Instance {
-  checkOptionNames(newInstance, INSTANCE_NAMES)
+  checkOptions(newInstance, INSTANCE_OPTIONS)
   const instance: Instance = {
     name: newInstance.name,
     id: newInstance.id ?? id(),
@@ -132,7 +132,7 @@ export function createInstance(newInstance: NewInstance, id: () => string): Inst
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkChange(change: InstanceChange): void {
   checkObject(change, 'change', "{ status: 'up' }")
-  checkOptionNames(change, CHANGE_NAMES)
+  checkOptions(change, CHANGE_OPTIONS)
   checkValues(change)
 }
 

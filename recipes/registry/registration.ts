@@ -12,16 +12,23 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { type Listener, omitUndefined, randomId, sleep } from '../../client/internal.js'
+import {
+  checkOptions,
+  type Listener,
+  omitUndefined,
+  randomId,
+  sleep,
+} from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
 import { checkInternalCall } from '../core/checks/values.js'
-import type { Problems } from '../core/problems.js'
-import { CLOSE_TIMEOUT_MS } from '../core/session/closing.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
+import { Scope } from '../core/scope/scope.js'
 import { SessionSource } from '../core/session/source.js'
-import { checkWaitOptions, type WaitOptions } from '../core/waiting/wait-context.js'
+import { WAIT_OPTIONS, type WaitOptions } from '../core/waiting/limits.js'
+import { CLOSE_TIMEOUT_MS } from '../core/waiting/time-limit.js'
 import { PersistentNode } from '../membership/persistent-node.js'
 import type { PersistentNodeEvents } from '../membership/persistent-node-options.js'
-import { checkDrainOptions, type DrainOptions, waitUntilIdle } from './drain.js'
+import { DRAIN_OPTIONS, type DrainOptions, waitUntilIdle } from './drain.js'
 import {
   checkChange,
   createInstance,
@@ -138,8 +145,8 @@ export class Registration implements AsyncDisposable {
   }
 
   /** @internal Reports refusals and failing health checks to a coordinator. */
-  shareProblems(problems: Problems): void {
-    this.#node.problems = problems
+  shareProblems(parent: CoordinatorScope): void {
+    this.#node.scope = new Scope(parent.client, this.#node.key, parent)
   }
 
   /**
@@ -160,7 +167,7 @@ export class Registration implements AsyncDisposable {
   /** @internal Tells a coordinator why a health check keeps the instance from being `up`. */
   reportProblem(check: object, kind: 'starting' | 'health', problem: string): void {
     const lasts = () => !this.leaving && this.#failingChecks.has(check)
-    this.#node.problems?.add(kind, this.key.slice(0, this.key.lastIndexOf('/')), problem, lasts)
+    this.#node.scope.report(kind, problem, lasts, this.key.slice(0, this.key.lastIndexOf('/')))
   }
 
   /** @internal Forgets a health check that has stopped. The status stays as it is. */
@@ -202,7 +209,7 @@ export class Registration implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`; otherwise same as {@link close}.
    */
   async drain(options: DrainOptions = {}): Promise<void> {
-    checkDrainOptions(options)
+    checkOptions(options, DRAIN_OPTIONS)
     this.#draining ??= this.#drain(options)
     return this.#draining
   }
@@ -288,7 +295,7 @@ export class Registration implements AsyncDisposable {
 
   /** Checks a call before it changes anything. */
   #checkCall(call: 'update' | 'pause' | 'resume' | 'ready', options: WaitOptions = {}): void {
-    checkWaitOptions(options)
+    checkOptions(options, WAIT_OPTIONS)
     const state = this.#leavingStatus ?? (this.#pausing && 'paused')
     if (state !== 'closed' && state !== (call === 'ready' ? 'paused' : 'draining')) return
     const when = state === 'draining' ? ' when drain() has finished' : ''

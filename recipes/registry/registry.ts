@@ -9,22 +9,21 @@
  */
 
 import { ConclaveError, type Keyspace } from '../../client/index.js'
-import { checkObject, checkOptionNames, type Known, readProperty } from '../../client/internal.js'
+import { checkObject, checkOptions, type OptionTable, readProperty } from '../../client/internal.js'
 import { checkName, checkSegment } from '../core/checks/names.js'
 import { checkClient } from '../core/checks/values.js'
-import type { Owner } from '../core/owner.js'
-import { waitWithCloseTimeout } from '../core/session/closing.js'
+import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
 import {
   defaultToExit,
-  RELEASE_NAMES,
+  RELEASE_OPTIONS,
   type ReleaseOptions,
 } from '../core/session/release-options.js'
 import { SessionSource } from '../core/session/source.js'
-import { runOperation } from '../core/waiting/operation.js'
-import { waitAtMost } from '../core/waiting/time-limit.js'
-import { WAIT_NAMES, type WaitOptions } from '../core/waiting/wait-context.js'
+import { limitCall, WAIT_OPTIONS, type WaitOptions } from '../core/waiting/limits.js'
+import { waitAtMost, waitWithCloseTimeout } from '../core/waiting/time-limit.js'
+import { runWait } from '../core/waiting/wait-context.js'
 import { findAddressProblem } from './address.js'
-import { checkDrainOptions, type DrainOptions, waitUntilIdle } from './drain.js'
+import { DRAIN_OPTIONS, type DrainOptions, waitUntilIdle } from './drain.js'
 import type { Instance, NewInstance } from './instance.js'
 import { RENEWAL_MS_MAX } from './presence/lease-renewal.js'
 import { SharedChecks } from './presence/shared-checks.js'
@@ -45,7 +44,7 @@ export interface RegistryOptions extends ReleaseOptions {
   readonly ttlSeconds?: number | undefined
 }
 
-const OPTION_NAMES: Known<keyof RegistryOptions> = { ttlSeconds: true, ...RELEASE_NAMES }
+const OPTIONS: OptionTable<RegistryOptions> = { ttlSeconds: true, ...RELEASE_OPTIONS }
 
 const TTL_SECONDS = 15
 /**
@@ -85,7 +84,7 @@ export class Registry implements AsyncDisposable {
   readonly #sessions: SessionSource
   readonly #registrations = new Map<string, Registration>()
   readonly #views = new Set<ServiceView>()
-  readonly #coordinator: Owner | undefined
+  readonly #coordinator: CoordinatorScope | undefined
   /** The address that was checked last. The instances of a process usually share one. */
   #checkedAddress: string | undefined
   #isDraining = false
@@ -101,11 +100,11 @@ export class Registry implements AsyncDisposable {
     client: Keyspace,
     prefix: string,
     options: RegistryOptions = {},
-    /** @internal */ coordinator?: Owner,
+    /** @internal */ coordinator?: CoordinatorScope,
   ) {
     checkClient(client)
     checkName(prefix, 'prefix')
-    checkOptionNames(options, OPTION_NAMES)
+    checkOptions(options, OPTIONS)
     const { ttlSeconds = TTL_SECONDS } = options
     this.client = client
     this.prefix = prefix
@@ -129,12 +128,17 @@ export class Registry implements AsyncDisposable {
    */
   async register(instance: NewInstance, options: WaitOptions = {}): Promise<Registration> {
     checkObject(instance, 'instance', "{ name: 'orders', address: '10.0.0.7', port: 8080 }")
-    checkOptionNames(options, WAIT_NAMES)
+    checkOptions(options, WAIT_OPTIONS)
     const registration = this.add(instance)
     const { key } = registration
     try {
       const info = { label: `the registration of '${key}'` }
-      await runOperation(this.client, info, options, ({ signal }) => registration.start({ signal }))
+      await runWait(
+        this.client,
+        info,
+        limitCall(this.client, options, Number.POSITIVE_INFINITY),
+        ({ signal }) => registration.start({ signal }),
+      )
     } catch (error) {
       this.#forget(registration)
       // Report the first error soon, even if the cleanup takes longer.
@@ -201,7 +205,7 @@ export class Registry implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`; otherwise same as {@link close}.
    */
   async drain(options: DrainOptions = {}): Promise<void> {
-    checkDrainOptions(options)
+    checkOptions(options, DRAIN_OPTIONS)
     this.#isDraining = true
     const { idle } = options
     const shared = {

@@ -1,7 +1,7 @@
 /** Options and events of the view of a service. */
 
 import type { ConclaveError, Reconnected } from '../../client/index.js'
-import type { Known } from '../../client/internal.js'
+import type { Known, OptionTable } from '../../client/internal.js'
 import type { BalancerOptions } from './balancer.js'
 import type { Instance } from './instance.js'
 
@@ -40,8 +40,8 @@ export interface ServiceOptions extends BalancerOptions {
   readonly instancesMax?: number | undefined
 }
 
-/** Names of the {@link ServiceOptions}. */
-export const SERVICE_NAMES: Known<keyof ServiceOptions> = {
+/** The checks of the {@link ServiceOptions}. */
+export const SERVICE_OPTIONS: OptionTable<ServiceOptions> = {
   accepts: true,
   protectThreshold: true,
   protectMs: true,
@@ -73,7 +73,7 @@ export interface ServiceEvents {
   readonly error: ConclaveError
 }
 
-/** Names of the {@link ServiceEvents}. */
+/** The checks of the {@link ServiceEvents}. */
 export const SERVICE_EVENTS: Known<keyof ServiceEvents> = {
   up: true,
   change: true,

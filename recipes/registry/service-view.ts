@@ -21,7 +21,7 @@ import {
   checkInteger,
   checkNotNegative,
   checkOptionalFunction,
-  checkOptionNames,
+  checkOptions,
   TypedEvents,
   toError,
 } from '../../client/internal.js'
@@ -32,7 +32,7 @@ import {
   type FailureReporter,
   logListenerErrors,
 } from '../core/failure-reporter.js'
-import type { WaitOptions } from '../core/waiting/wait-context.js'
+import type { WaitOptions } from '../core/waiting/limits.js'
 import { Balancer } from './balancer.js'
 import type { Instance } from './instance.js'
 import { readInstance } from './instance-format.js'
@@ -42,7 +42,7 @@ import type { SharedChecks } from './presence/shared-checks.js'
 import { resolveProtection } from './protection.js'
 import {
   SERVICE_EVENTS,
-  SERVICE_NAMES,
+  SERVICE_OPTIONS,
   type ServiceEvents,
   type ServiceOptions,
 } from './service-options.js'
@@ -103,7 +103,7 @@ export class ServiceView {
     protocols: readonly string[] | undefined,
     sibling?: ServiceView,
   ) {
-    checkOptionNames(options, SERVICE_NAMES)
+    checkOptions(options, SERVICE_OPTIONS)
     const { client } = shared
     const { instancesMax = 100_000, blockedMsMax = 60_000 } = options
     const protection = resolveProtection(options)

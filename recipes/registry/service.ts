@@ -4,22 +4,22 @@ import { ConclaveError, type Keyspace } from '../../client/index.js'
 import {
   checkBoolean,
   checkFunction,
-  checkOptionNames,
+  checkOptions,
   type Listener,
   toError,
 } from '../../client/internal.js'
 import { getSharedCopy } from '../core/cached-values.js'
 import { checkNotEmpty } from '../core/checks/names.js'
 import { checkInternalCall } from '../core/checks/values.js'
+import { WAIT_OPTIONS, type WaitOptions, withClientTimeout } from '../core/waiting/limits.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
-import { WAIT_NAMES, type WaitOptions, withClientTimeout } from '../core/waiting/wait-context.js'
-import { PICK_NAMES, type PickOptions } from './balancer.js'
+import { PICK_OPTIONS, type PickOptions } from './balancer.js'
 import { hasSameAddress, type Instance } from './instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'
 import type { ServiceEvents } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
-const USING_NAMES = { ...PICK_NAMES, ...WAIT_NAMES } as const
+const USING_OPTIONS = { ...PICK_OPTIONS, ...WAIT_OPTIONS } as const
 
 /** Closes a view that the program dropped without `close()`, once nothing can observe it. */
 const droppedViews = new FinalizationRegistry<WeakRef<ServiceView>>((reference) => {
@@ -68,7 +68,7 @@ export class Service implements AsyncDisposable {
    * @throws {ConclaveError} `deadline-exceeded`, `cancelled`, `permission-denied`, `closed`, ….
    */
   async ready(options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkOptions(options, WAIT_OPTIONS)
     await this.#view.ready(options)
     // This use of `this` also keeps the view from being collected during the wait.
     this.#view.checkOpen()
@@ -174,7 +174,7 @@ export class Service implements AsyncDisposable {
     options: PickOptions & WaitOptions = {},
   ): Promise<T> {
     checkFunction(work, 'work')
-    checkOptionNames(options, USING_NAMES)
+    checkOptions(options, USING_OPTIONS)
     const { signal, timeoutMs, ...picking } = options
     const limits = withClientTimeout(this.client, { signal, timeoutMs })
     await this.ready(limits)

@@ -21,20 +21,20 @@
 import { ConclaveError, json, type Keyspace } from '../../client/index.js'
 import {
   checkFunction,
-  checkInteger,
-  checkOptionalFunction,
-  checkOptionNames,
+  checkOptions,
   computeBackoffMs,
   describeValue,
+  integerFrom,
   invalidArgument,
   KeyedLock,
-  type Known,
+  type OptionTable,
   recognizeCopies,
   sleep,
 } from '../../client/internal.js'
 import { checkName } from '../core/checks/names.js'
 import { isPromise } from '../core/checks/promises.js'
 import { checkClient } from '../core/checks/values.js'
+import { commitShared } from '../core/commits/commit.js'
 import {
   type CommitResult,
   ConfirmedCommits,
@@ -43,10 +43,9 @@ import {
   type TransactionSpec,
 } from '../core/commits/confirmed-commits.js'
 import { FailureReporter } from '../core/failure-reporter.js'
-import { PendingWork } from '../core/pending/pending-work.js'
-import { hasLongerTimeout, resendWithinTimeout } from '../core/waiting/longer-timeout.js'
-import { runOperation } from '../core/waiting/operation.js'
-import type { WaitContext, WaitOptions } from '../core/waiting/wait-context.js'
+import { Scope } from '../core/scope/scope.js'
+import { hasLongerTimeout, limitCall, type WaitOptions } from '../core/waiting/limits.js'
+import { runWait, type WaitContext } from '../core/waiting/wait-context.js'
 import { Contention, MARK_PREFIX } from './contention.js'
 import { ISOLATION_LEVELS, type Isolation, type IsolationLevel } from './isolation.js'
 import { PendingCommits } from './pending-commits.js'
@@ -93,12 +92,12 @@ export interface StmOptions extends WaitOptions {
   readonly onConflict?: ((attempt: number) => void) | undefined
 }
 
-const OPTION_NAMES: Known<keyof StmOptions> = {
+const OPTIONS: OptionTable<StmOptions> = {
   isolation: true,
-  attemptsMax: true,
-  opsMax: true,
+  attemptsMax: integerFrom(1),
+  opsMax: integerFrom(1),
   markPrefix: true,
-  onConflict: true,
+  onConflict: checkFunction,
   signal: true,
   timeoutMs: true,
 }
@@ -152,16 +151,20 @@ export async function stm<T>(
 ): Promise<T> {
   checkClient(client)
   checkFunction(body, 'body')
-  checkOptionNames(options, OPTION_NAMES)
-  checkOptions(options)
+  checkStmOptions(options)
   const { signal, timeoutMs } = options
   let runner: TransactionRunner<T> | undefined
   const info = { label: 'the transaction', getObstacle: () => runner?.obstacle }
-  const call = runOperation(client, info, { signal, timeoutMs }, (waiting) => {
-    runner = new TransactionRunner(client, body, waiting, options)
-    return runner.run()
-  })
-  return new PendingWork(client, 'stm').track(call)
+  const call = runWait(
+    client,
+    info,
+    limitCall(client, { signal, timeoutMs }, Number.POSITIVE_INFINITY),
+    (waiting) => {
+      runner = new TransactionRunner(client, body, waiting, options)
+      return runner.run()
+    },
+  )
+  return new Scope(client, 'stm').work.track(call)
 }
 
 /** Result of a commit, and its position among those of the client. */
@@ -375,9 +378,7 @@ class TransactionRunner<T> {
     const hasRoom = Math.max(conditions.length, writes.size) + MARKER_OPS < this.#opsMax
     const contended = hasRoom && conditions.length > 0 ? writes.keys : undefined
     const send = (spec: TransactionSpec) =>
-      resendWithinTimeout(this.#waiting, { timeoutMs: this.#timeoutMs }, () =>
-        this.#sendCommit(spec),
-      )
+      commitShared(this.#waiting, { timeoutMs: this.#timeoutMs }, () => this.#sendCommit(spec))
     const committing = this.#contention?.commit(transaction, contended, send) ?? send(transaction)
     const pending = this.#findPendingCommits()
     const settle = pending?.add(
@@ -432,14 +433,12 @@ class TransactionRunner<T> {
   }
 }
 
-function checkOptions(options: StmOptions): void {
-  const { isolation, attemptsMax = 1, opsMax = 1, markPrefix, onConflict } = options
-  checkOptionalFunction(onConflict, 'onConflict')
+function checkStmOptions(options: StmOptions): void {
+  checkOptions(options, OPTIONS)
+  const { isolation, markPrefix } = options
   if (isolation !== undefined && !Object.hasOwn(ISOLATION_LEVELS, isolation))
     throw invalidArgument(
       `isolation must be one of ${Object.keys(ISOLATION_LEVELS).join(', ')}, not ${describeValue(isolation)}.`,
     )
-  checkInteger(attemptsMax, 'attemptsMax', 1)
-  checkInteger(opsMax, 'opsMax', 1)
   if (markPrefix !== undefined && markPrefix !== false) checkName(markPrefix, 'markPrefix')
 }

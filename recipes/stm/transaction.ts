@@ -10,13 +10,13 @@ import {
   type ValueCodec,
 } from '../../client/index.js'
 import {
+  type AnyOptionTable,
   checkBytes,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   encodeChange,
   encodeValue,
   invalidArgument,
-  type Known,
 } from '../../client/internal.js'
 import { copyData } from '../core/cached-values.js'
 import { checkCodec, checkInternalCall } from '../core/checks/values.js'
@@ -50,7 +50,7 @@ export interface TransactionEntry<Out> {
   readonly value: Out
 }
 
-const PUT_NAMES: Known<'lease'> = { lease: true }
+const PUT_OPTIONS: AnyOptionTable = { lease: true }
 
 /**
  * A running transaction. Reads see the store at the revision that the isolation level provides, and
@@ -126,7 +126,7 @@ export class Transaction<Out = unknown, In = Out> {
    */
   put(key: Bytes, value: In, options: { readonly lease?: Lease | bigint | undefined } = {}): void {
     checkBytes(key, 'key')
-    checkOptionNames(options, PUT_NAMES)
+    checkOptions(options, PUT_OPTIONS)
     const { writes, seen, received, checkSize } = this.#getOpenAttempt()
     const read = seen.get(keyToText(key))
     // After a write of its own, the transaction changes that write.

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import type { Client } from '../../client/index.js'
-import { CLOSE_TIMEOUT_MS } from '../../recipes/core/session/closing.js'
+import { CLOSE_TIMEOUT_MS } from '../../recipes/core/waiting/time-limit.js'
 import {
   Config,
   ConfigTree,

@@ -9,10 +9,10 @@ import '../../../client/host/bundled-require.js'
 
 import * as ownGrpc from '@grpc/grpc-js'
 import {
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../../client/internal.js'
 import type { HealthCheck } from '../../registry/health.js'
 import { hostPort, type Instance } from '../../registry/instance.js'
@@ -26,7 +26,7 @@ export interface GrpcCheckOptions {
   readonly credentials?: ownGrpc.ChannelCredentials | undefined
 }
 
-const OPTION_NAMES: Known<keyof GrpcCheckOptions> = { service: true, credentials: true }
+const OPTIONS: OptionTable<GrpcCheckOptions> = { service: true, credentials: true }
 
 const PATH = '/grpc.health.v1.Health/Check'
 /** `ServingStatus.SERVING`. */
@@ -48,7 +48,7 @@ const SERVICE_BYTES_MAX = 127
  * const checking = checkAll(orders, grpcCheck({ service: 'shop.Orders' }))
  */
 export function grpcCheck(options: GrpcCheckOptions = {}): HealthCheck {
-  checkOptionNames(options, OPTION_NAMES)
+  checkOptions(options, OPTIONS)
   const { service = '', credentials = ownGrpc.credentials.createInsecure() } = options
   if (typeof service !== 'string' || Buffer.byteLength(service) > SERVICE_BYTES_MAX)
     throw invalidArgument(

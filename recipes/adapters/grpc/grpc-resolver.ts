@@ -16,10 +16,10 @@ import '../../../client/host/bundled-require.js'
 import * as ownGrpc from '@grpc/grpc-js'
 import { ConclaveError } from '../../../client/index.js'
 import {
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
   shareWithCopies,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../core/checks/names.js'
@@ -52,7 +52,7 @@ export interface ConclaveResolverOptions extends Omit<ServiceOptions, 'policy'> 
   readonly grpc?: GrpcModule | undefined
 }
 
-const OPTION_NAMES: Known<keyof ConclaveResolverOptions> = {
+const OPTIONS: OptionTable<ConclaveResolverOptions> = {
   authority: true,
   grpc: true,
   accepts: true,
@@ -103,7 +103,7 @@ export function registerConclaveResolver(
 ): ConclaveResolver {
   if (typeof registry?.service !== 'function')
     throw invalidArgument(`registry must be a Registry, not ${describeValue(registry)}.`)
-  checkOptionNames(options, OPTION_NAMES)
+  checkOptions(options, OPTIONS)
   const { authority = '', grpc, ...viewOptions } = options
   if (typeof authority !== 'string' || authority.includes('/'))
     throw invalidArgument(

@@ -7,7 +7,7 @@ import { ConclaveError } from '../../../client/index.js'
 import {
   checkFunction,
   checkObject,
-  checkOptionNames,
+  checkOptions,
   invalidArgument,
 } from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
@@ -32,7 +32,7 @@ import { SchedulerRegistry } from './scheduler-registry.js'
 
 const OPTIONS = Symbol('ConclaveModuleOptions')
 const OPTIONS_FACTORY = Symbol('ConclaveOptionsFactory')
-const SOURCE_NAMES = { useFactory: true, useClass: true, useExisting: true } as const
+const SOURCE_OPTIONS = { useFactory: true, useClass: true, useExisting: true } as const
 
 /**
  * Provides `Coordinator`, `SchedulerRegistry`, `ConsumerRegistry` and `ConclaveHealthIndicator` to all
@@ -49,7 +49,7 @@ export class ConclaveModule {
   static forRootAsync(
     options: ConclaveModuleAsyncOptions | ConclaveModuleClassOptions,
   ): DynamicModule {
-    checkOptionNames(options, { imports: true, inject: true, ...SOURCE_NAMES })
+    checkOptions(options, { imports: true, inject: true, ...SOURCE_OPTIONS })
     const { imports = [] } = options
     const lifecycleDeps = Symbol('ConclaveLifecycleDeps')
     return {
@@ -114,7 +114,7 @@ Module({})(ConclaveModule)
 function provideOptions(
   options: ConclaveModuleAsyncOptions | ConclaveModuleClassOptions,
 ): Provider[] {
-  const sources = Object.keys(SOURCE_NAMES).filter((name) => name in options)
+  const sources = Object.keys(SOURCE_OPTIONS).filter((name) => name in options)
   if (sources.length !== 1)
     throw invalidArgument(
       `forRootAsync() needs one of useFactory, useClass and useExisting, but got ${sources.join(' and ') || 'none'}.`,

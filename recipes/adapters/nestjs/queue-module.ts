@@ -8,7 +8,7 @@ import {
   type ModuleMetadata,
 } from '@nestjs/common'
 import { ConclaveError } from '../../../client/index.js'
-import { checkFunction, checkObject, checkOptionNames } from '../../../client/internal.js'
+import { checkFunction, checkObject, checkOptions } from '../../../client/internal.js'
 import { Coordinator } from '../../coordinator/coordinator.js'
 import { encodeName, type Name } from '../../coordinator/keys.js'
 import type { CoordinatorQueueOptions } from '../../coordinator/options.js'
@@ -61,7 +61,7 @@ export function readRegistration(given: RegisterQueueOptions): Registration {
 
 /** Checks an argument of `registerQueueAsync`. */
 export function readAsyncRegistration(given: RegisterQueueAsyncOptions): Registration {
-  checkOptionNames(given, { name: true, imports: true, inject: true, useFactory: true })
+  checkOptions(given, { name: true, imports: true, inject: true, useFactory: true })
   checkFunction(given.useFactory, 'useFactory')
   return given
 }

@@ -3,7 +3,7 @@
 import { ServiceUnavailableException } from '@nestjs/common'
 import {
   checkBoolean,
-  checkOptionNames,
+  checkOptions,
   checkPositive,
   describeValue,
   invalidArgument,
@@ -13,7 +13,7 @@ import type { Coordinator } from '../../coordinator/coordinator.js'
 import { CoordinatorKeys, encodeName } from '../../coordinator/keys.js'
 import { LimitedLog } from '../../core/limited-log.js'
 import { toFolder } from '../../core/session/lease-groups.js'
-import { runOperation } from '../../core/waiting/operation.js'
+import { runWait } from '../../core/waiting/wait-context.js'
 import { isDownOrFull } from '../../rate-limiter/fail-open.js'
 import { createDemand, type Demand, TokenBucket } from '../../rate-limiter/token-bucket.js'
 
@@ -56,7 +56,7 @@ export class ConclaveThrottlerStorage {
       throw invalidArgument(
         `ConclaveThrottlerStorage needs a Coordinator, not ${describeValue(app)}. Add inject: [Coordinator] to ThrottlerModule.forRootAsync().`,
       )
-    checkOptionNames(options, { timeoutMs: true, failOpen: true })
+    checkOptions(options, { timeoutMs: true, failOpen: true })
     const { timeoutMs = 1_000, failOpen = false } = options
     checkPositive(timeoutMs, 'timeoutMs')
     checkBoolean(failOpen, 'failOpen')
@@ -114,7 +114,7 @@ export class ConclaveThrottlerStorage {
 
   async #take(bucket: TokenBucket, label: string): Promise<Pick<Demand, 'taken' | 'left'>> {
     const ask = () =>
-      runOperation(this.#app.client, { label }, { timeoutMs: this.#timeoutMs }, async (waiting) => {
+      runWait(this.#app.client, { label }, { timeoutMs: this.#timeoutMs }, async (waiting) => {
         const demand = createDemand(1, () => waiting.hasEnded)
         await waiting.race(bucket.take(demand), 0)
         waiting.throwIfEnded()

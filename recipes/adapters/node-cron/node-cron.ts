@@ -18,11 +18,11 @@ import {
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import {
   checkObject,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
   messageOf,
+  type OptionTable,
   readProperty,
   runInCleanContext,
 } from '../../../client/internal.js'
@@ -53,7 +53,7 @@ export interface DistributedTaskOptions
 }
 
 /** Task options of node-cron 4.6. */
-const TASK_NAMES: Known<keyof TaskOptions> = {
+const TASK_OPTIONS: OptionTable<TaskOptions> = {
   timezone: true,
   name: true,
   noOverlap: true,
@@ -157,7 +157,7 @@ export function scheduleOn(
  * @throws {ConclaveError} `invalid-argument`.
  */
 function checkTaskNames(options: object): void {
-  const known = new Set(Object.keys(TASK_NAMES).map((name) => name.toLowerCase()))
+  const known = new Set(Object.keys(TASK_OPTIONS).map((name) => name.toLowerCase()))
   for (const [name, value] of Object.entries(options))
-    if (known.has(name.toLowerCase())) checkOptionNames({ [name]: value }, TASK_NAMES)
+    if (known.has(name.toLowerCase())) checkOptions({ [name]: value }, TASK_OPTIONS)
 }

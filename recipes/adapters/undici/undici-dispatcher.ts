@@ -10,21 +10,21 @@
 
 import { Agent, Dispatcher } from 'undici'
 import {
-  checkInteger,
-  checkOptionalFunction,
-  checkOptionNames,
+  checkFunction,
+  checkOptions,
   checkPositive,
   checkString,
   describeValue,
+  integerFrom,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../../client/internal.js'
 import { checkSynchronous } from '../../core/checks/promises.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
 import { isGatewayFailure } from '../../registry/host/http-attempt.js'
 import { HTTP_PROTOCOLS, HttpServices, type RequestedName } from '../../registry/http-services.js'
 import type { Registry } from '../../registry/registry.js'
-import { SERVICE_NAMES, type ServiceOptions } from '../../registry/service-options.js'
+import { SERVICE_OPTIONS, type ServiceOptions } from '../../registry/service-options.js'
 import { InstanceAgents } from './undici-agents.js'
 import { LegacyHandlerAdapter } from './undici-legacy-handler.js'
 import { dispatchToService, type RequestRules } from './undici-request.js'
@@ -48,14 +48,14 @@ export interface RegistryDispatcherOptions extends ServiceOptions {
   readonly readyTimeoutMs?: number | undefined
 }
 
-const OPTION_NAMES: Known<keyof RegistryDispatcherOptions> = {
+const OPTIONS: OptionTable<RegistryDispatcherOptions> = {
   agent: true,
   suffix: true,
-  attemptsMax: true,
-  key: true,
-  isFailure: true,
-  readyTimeoutMs: true,
-  ...SERVICE_NAMES,
+  attemptsMax: integerFrom(1),
+  key: checkFunction,
+  isFailure: checkFunction,
+  readyTimeoutMs: checkPositive,
+  ...SERVICE_OPTIONS,
 }
 
 const SCHEME = 'svc://'
@@ -201,13 +201,9 @@ function guardIsFailure(
 
 /** @throws {ConclaveError} `invalid-argument`. */
 function checkDispatcherOptions(options: RegistryDispatcherOptions): void {
-  checkOptionNames(options, OPTION_NAMES)
-  const { agent, suffix = '.conclave', attemptsMax, readyTimeoutMs = 1 } = options
+  checkOptions(options, OPTIONS)
+  const { agent, suffix = '.conclave' } = options
   if (agent !== undefined && typeof agent?.dispatch !== 'function')
     throw invalidArgument(`agent must be an undici dispatcher, not ${describeValue(agent)}.`)
   checkString(suffix, 'suffix')
-  if (attemptsMax !== undefined) checkInteger(attemptsMax, 'attemptsMax', 1)
-  checkPositive(readyTimeoutMs, 'readyTimeoutMs')
-  checkOptionalFunction(options.key, 'key')
-  checkOptionalFunction(options.isFailure, 'isFailure')
 }

@@ -1,7 +1,6 @@
 /** Sends requests with the global `fetch` to the instances of the service that a URL names. */
 
 import { finished } from 'node:stream/promises'
-import type { Keyspace } from '../../../client/index.js'
 import {
   checkNotNegative,
   checkObject,
@@ -9,7 +8,7 @@ import {
   invalidArgument,
   nextTurn,
 } from '../../../client/internal.js'
-import { RunningWork } from '../../core/callbacks/running-work.js'
+import type { Scope } from '../../core/scope/scope.js'
 import { HTTP_PROTOCOLS, HttpServices } from '../../registry/http-services.js'
 import { LOAD_MS } from '../../registry/instance-picker.js'
 import type { Registry } from '../../registry/registry.js'
@@ -30,15 +29,13 @@ export interface FetchOptions extends RequestInit {
 
 /** The `fetch` of one coordinator. */
 export class ServiceFetch {
-  /** The services of the requests that `close()` waits for. */
-  readonly pending = new RunningWork<string>()
-  readonly #client: Keyspace
+  readonly #scope: Scope
   readonly #options: DiscoveryOptions
   readonly #services: HttpServices
 
-  constructor(registry: Registry, options: DiscoveryOptions) {
+  constructor(scope: Scope, registry: Registry, options: DiscoveryOptions) {
     this.#options = options
-    this.#client = registry.client
+    this.#scope = scope
     this.#services = new HttpServices(registry, options, LOAD_MS, HTTP_PROTOCOLS)
   }
 
@@ -47,7 +44,8 @@ export class ServiceFetch {
     const url = parseUrl(input instanceof Request ? input.url : input)
     const response = this.#request(input instanceof Request ? input : url.href, options ?? {})
     // The caller gets the errors, from the response or from its body.
-    const end = this.pending.add(url.hostname)
+    const entry = this.#scope.work.add({ type: 'fetch', name: url.hostname })
+    const end = () => entry.end()
     this.#waitUntilRead(response).then(end, end)
     return response
   }
@@ -59,7 +57,7 @@ export class ServiceFetch {
   /** Does not wait for a body that the caller leaves unread, since that may never end. */
   async #waitUntilRead(response: Promise<Response>): Promise<void> {
     const { body } = await response
-    await nextTurn(this.#client.clock)
+    await nextTurn(this.#scope.client.clock)
     // Node accepts web streams here, but its types do not.
     if (body?.locked) await finished(body as never)
   }

@@ -15,9 +15,9 @@ import {
 import { ClientMap } from '../../../client/internal.js'
 import { createOutcomeUnknownError, hasCode, isOutcomeUnknown } from '../errors.js'
 import { markBacklog, type RecipeBacklog } from '../no-room.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
-import { trackRequest } from '../retry/unanswered-requests.js'
+import { trackRequest } from '../waiting/responses.js'
 import type { WaitContext } from '../waiting/wait-context.js'
+import { commitUntil } from './commit.js'
 import { type CommitMarker, CommitMarkers } from './commit-markers.js'
 
 /** A transaction. */
@@ -235,12 +235,9 @@ export class ConfirmedCommits {
     const endsAtMs = lease.grantedAtMs + lease.ttlSeconds * 1_000
     const shouldStop = () => waiting.hasEnded || this.#client.clock.now() > endsAtMs
     // If this request fails, the outcome of the transaction remains unknown.
-    const response = await retryUntilSettled(
-      this.#client,
-      shouldStop,
-      cancel,
-      waiting.signal,
-    ).catch(() => undefined)
+    const response = await commitUntil(this.#client, shouldStop, cancel, waiting.signal).catch(
+      () => undefined,
+    )
     if (response === undefined) throw createOutcomeUnknownError(error)
     if (response.succeeded) {
       marker.revision = response.revision
@@ -276,7 +273,7 @@ export async function commitWithoutMarker(
 
 /** Awaits a commit until its wait ends. */
 export async function awaitCommit<T>(running: Promise<T>, waiting: WaitContext): Promise<T> {
-  const settle = trackRequest(waiting.client)
+  const request = trackRequest(waiting.client)
   try {
     return await waiting.race(running, RESOLVE_TIMEOUT_MS, 0)
   } catch (error) {
@@ -284,7 +281,7 @@ export async function awaitCommit<T>(running: Promise<T>, waiting: WaitContext):
       throw createOutcomeUnknownError(error as ConclaveError)
     throw error
   } finally {
-    settle()
+    request.remove()
   }
 }
 

@@ -144,7 +144,7 @@ export class Line {
     timeoutMs: number,
     signal: AbortSignal,
   ): Promise<void> {
-    const waiting = new WaitContext(this.#client, { signal }, 'A turn')
+    const waiting = new WaitContext(this.#client, { label: 'A turn' }, { signal })
     const startTimer = (ms: number) => this.#client.clock.after(ms, () => waiting.timeOut(ms))
     let timer = startTimer(timeoutMs)
     const onPredecessorsTurn = () => {

@@ -7,7 +7,7 @@ import type { Compare, Keyspace, Op } from '../../../client/index.js'
 import { isBusy } from '../../../client/internal.js'
 import { isOutcomeUnknown, isTransient } from '../errors.js'
 import { markBacklog, type RecipeBacklog } from '../no-room.js'
-import { trackRequest } from '../retry/unanswered-requests.js'
+import { trackRequest } from '../waiting/responses.js'
 import { CallMerger } from './call-merger.js'
 
 /** A write with its condition. */
@@ -75,7 +75,7 @@ function areIndependent(writes: readonly ConditionalWrite[]): boolean {
 
 /** Returns undefined if a condition failed, or if the server rejected the transaction. */
 async function commitTogether(client: Keyspace, writes: readonly ConditionalWrite[]) {
-  const settle = trackRequest(client)
+  const request = trackRequest(client)
   try {
     const txn = client.txn()
     const backlog = writes.find((one) => one.backlog)?.backlog
@@ -90,6 +90,6 @@ async function commitTogether(client: Keyspace, writes: readonly ConditionalWrit
     if (isOutcomeUnknown(error) || isTransient(error)) throw error
     return undefined
   } finally {
-    settle()
+    request.remove()
   }
 }

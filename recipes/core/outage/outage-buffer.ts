@@ -1,14 +1,14 @@
 /** Keeps calls to `enqueue` and `publish` in order while they wait for the cluster. */
 
 import type { Keyspace } from '../../../client/index.js'
-import type { OperationInfo } from '../waiting/operation.js'
-import { noteResponse, runRequests } from '../waiting/run-requests.js'
-import type { WaitContext, WaitOptions } from '../waiting/wait-context.js'
+import type { Limits } from '../waiting/limits.js'
+import { noteResponse } from '../waiting/responses.js'
+import { runWait, type WaitContext, type WaitSubject } from '../waiting/wait-context.js'
 import { WaitingLimit } from './waiting-limit.js'
 import { type CountRound, WriteLine } from './write-line.js'
 
 /** A call that adds to a queue or topic. */
-export interface BufferedWrite<Data> extends OperationInfo {
+export interface BufferedWrite<Data> extends WaitSubject {
   readonly bytes: number
   /** The name of the queue or topic. */
   readonly line: string
@@ -32,14 +32,14 @@ export class OutageBuffer {
   }
 
   /**
-   * Runs a write. Without `timeoutMs`, it times out when the cluster has been silent for `outageMsMax`.
+   * Runs a write. Its limits allow the cluster {@link timeoutMs} of silence.
    *
    * @param send is called at once, and must await `turn` before it sends.
    * @throws {ConclaveError} `too-many-requests`, `deadline-exceeded`, or the error of `send`.
    */
   run<Data, T>(
     write: BufferedWrite<Data>,
-    options: WaitOptions,
+    limits: Limits,
     send: (waiting: WaitContext, turn: Promise<void>) => Promise<T>,
   ): Promise<T> {
     const run = async (waiting: WaitContext) => {
@@ -55,7 +55,7 @@ export class OutageBuffer {
         this.#limit.remove(waiting)
       }
     }
-    return runRequests(this.#client, write, options, run, this.timeoutMs)
+    return runWait(this.#client, write, limits, run)
   }
 
   #getLine<Data>({ line: name, countRound }: BufferedWrite<Data>): WriteLine<Data> {

@@ -4,7 +4,7 @@
  */
 
 import { ConclaveError, type Keyspace, type Timer } from '../../../client/index.js'
-import { findLastResponseMs } from '../waiting/run-requests.js'
+import { findLastResponseMs } from '../waiting/responses.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 
 const CALLS_MAX = 10_000

@@ -7,7 +7,7 @@
 
 import type { Keyspace } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
+import { commitUntil } from '../commits/commit.js'
 import { waitAtMost } from '../waiting/time-limit.js'
 import type { LeaseRenewal } from './lease-renewal.js'
 
@@ -94,8 +94,7 @@ async function revoke(
   if (shouldStop()) return
   try {
     // After a timeout, the next session tries again.
-    if ((await retryUntilSettled(client, shouldStop, () => client.lease.revoke(id))) === undefined)
-      return
+    if ((await commitUntil(client, shouldStop, () => client.lease.revoke(id))) === undefined) return
   } catch {
     // The lease has expired, or will expire because the client is not allowed to revoke it.
   }

@@ -1,32 +1,42 @@
 /** Mutual exclusion between callers in this process that need the same key on the same session. */
 
-import { ConclaveError } from '../../../client/index.js'
+import { ConclaveError, type KeyValue } from '../../../client/index.js'
 import type { WaitingKey } from '../../../client/internal.js'
 import type { WaitContext } from '../waiting/wait-context.js'
-import { KeyContention } from './key-contention.js'
-import type { KeyTraits } from './key-fence.js'
+import { type KeyTraits, OwnKey, readKey } from './own-key.js'
 import type { SessionLease } from './session-lease.js'
 import { StrayKeys } from './stray-keys.js'
 
 /** A held key that reentrant callers share. */
 export interface SharedOwnership {
+  /** The owner of the callers that share it. */
+  readonly shareAs: string | undefined
   addHandle(): this
 }
 
-interface QueuedCaller {
-  /** Callers with the same value share the lock. Undefined if the lock is not reentrant. */
-  readonly shareAs: string | undefined
-  readonly resolve: (shared: SharedOwnership | undefined) => void
+/** What a caller gets in place of the lock: a handle to the key, or the news that others use it. */
+type Answer = SharedOwnership | 'busy'
+
+/** What a caller accepts in place of the lock. */
+export interface LineTerms {
+  /** The owner of a reentrant lock. */
+  readonly shareAs?: string | undefined
+  /** Whether it waits only until the cluster has told the caller in front that the key is in use. */
+  readonly isTry?: boolean
+}
+
+interface QueuedCaller extends LineTerms {
+  finish(answer?: Answer): void
 }
 
 /** Upper bound on queued callers. */
 const QUEUED_CALLERS_MAX = 100_000
 
 /**
- * A first-come, first-served queue for one key of a session.
+ * A first-come, first-served line for one key of a session.
  *
  * A session has one key per lock, `<name>/<lease id>`, as with etcd's own clients. Two callers on
- * one session would each mistake that key for their own, so only the first one in this queue uses
+ * one session would each mistake that key for their own, so only the first one in this line uses
  * it. Each caller re-creates the key and gets its own fencing token. Reentrant callers with the
  * same owner share one ownership.
  *
@@ -36,119 +46,138 @@ const QUEUED_CALLERS_MAX = 100_000
 export class LocalLock {
   readonly session: SessionLease
   readonly key: string
-  readonly contention = new KeyContention()
   /** Set by the recipe that uses the key. */
   traits: KeyTraits | undefined
   /** Set while the key may exist although no caller has received it, and until the lock is released. */
   waitingKey: WaitingKey | undefined
-  readonly #onUnused: () => void
-  readonly #queue: QueuedCaller[] = []
-  #isLocked = false
-  #sharedOwnership: { readonly held: SharedOwnership; readonly shareAs: string } | undefined
+  isLocked = false
+  /** The locks of the session. This one leaves when it is no longer used. */
+  readonly #all: Map<string, LocalLock>
+  #line: Set<QueuedCaller> | undefined
+  /** Those in line that accept an {@link Answer}. */
+  #askers: Set<QueuedCaller> | undefined
+  /** Whether the cluster has confirmed that the key is held or contended. No grant depends on it. */
+  #isBusy = false
+  #held: SharedOwnership | undefined
+  /** Create revision of a key whose deletion has failed, and may still be applied. */
+  #doomedToken: number | undefined
   #strayKeys: StrayKeys | undefined
 
-  /** @param onUnused called when the lock is free and no caller is waiting for it. */
-  constructor(session: SessionLease, key: string, onUnused: () => void) {
+  constructor(session: SessionLease, key: string, all: Map<string, LocalLock>) {
     this.session = session
     this.key = key
-    this.#onUnused = onUnused
+    this.#all = all
   }
 
-  /** Whether a caller holds the lock. */
-  get isLocked(): boolean {
-    return this.#isLocked
-  }
-
-  /**
-   * Returns another handle to the ownership that callers with this owner share. Undefined if they
-   * do not share one.
-   */
-  acquireShared(shareAs: string | undefined): SharedOwnership | undefined {
-    if (shareAs === undefined || this.#sharedOwnership?.shareAs !== shareAs) return undefined
-    return this.#sharedOwnership.held.addHandle()
+  /** Takes the lock if it is free. Otherwise call {@link wait}. */
+  tryAcquire(): boolean {
+    if (this.isLocked) return false
+    this.isLocked = true
+    return true
   }
 
   /**
-   * Waits for the lock.
+   * Waits in line for a lock that is not free.
    *
-   * @param shareAs owner of a reentrant lock. If this owner already holds the lock, it is shared.
-   * @returns the shared ownership. Undefined if the caller is the only holder, which must
-   *   {@link release} the lock.
+   * @returns undefined if the caller has the lock, and must {@link release} it.
    * @throws the error that ended the wait.
    */
-  async acquire(
-    waiting: WaitContext | undefined,
-    shareAs?: string,
-  ): Promise<SharedOwnership | undefined> {
-    try {
-      waiting?.throwIfEnded()
-    } catch (error) {
-      this.discardIfUnused()
-      throw error
-    }
-    const shared = this.acquireShared(shareAs)
-    if (shared !== undefined) return shared
-    if (!this.#isLocked) {
-      this.#isLocked = true
-      return undefined
-    }
-    if (this.#queue.length >= QUEUED_CALLERS_MAX)
-      throw new ConclaveError(
-        'too-many-requests',
-        `More than ${QUEUED_CALLERS_MAX} callers in this process are waiting for the key ${this.key}.`,
-      )
-    waiting?.setObstacle('another caller on the same session is in front')
+  wait(waiting: WaitContext | undefined, terms: LineTerms = {}): Promise<Answer | undefined> {
     return new Promise((resolve, reject) => {
-      const grant = (ownership: SharedOwnership | undefined) => {
-        removeListener?.()
-        resolve(ownership)
+      waiting?.throwIfEnded()
+      const answer = this.#answer(terms)
+      if (answer !== undefined) return resolve(answer)
+      this.#line ??= new Set()
+      if (this.#line.size >= QUEUED_CALLERS_MAX)
+        throw new ConclaveError(
+          'too-many-requests',
+          `More than ${QUEUED_CALLERS_MAX} callers in this process are waiting for the key ${this.key}.`,
+        )
+      if (!terms.isTry) waiting?.setObstacle('another caller on the same session is in front')
+      const caller: QueuedCaller = {
+        ...terms,
+        finish: (answer) => {
+          this.#line!.delete(caller)
+          this.#askers?.delete(caller)
+          removeListener?.()
+          resolve(answer)
+        },
       }
-      const caller: QueuedCaller = { shareAs, resolve: grant }
-      this.#queue.push(caller)
+      this.#line.add(caller)
+      this.#askers ??= new Set()
+      if (terms.isTry || terms.shareAs !== undefined) this.#askers.add(caller)
       const removeListener = waiting?.onEnd((error) => {
-        // Callers that share their places give up the newest one.
-        this.#queue.splice(this.#queue.at(-1) === caller ? -1 : this.#queue.indexOf(caller), 1)
         reject(error)
+        caller.finish()
       })
     })
   }
 
-  /** Shares an ownership with all callers that have the same owner, both queued and future ones. */
-  startSharing(held: SharedOwnership, shareAs: string): void {
-    this.#sharedOwnership = { held, shareAs }
-    for (const caller of [...this.#queue]) {
-      if (caller.shareAs !== shareAs) continue
-      this.#queue.splice(this.#queue.indexOf(caller), 1)
-      caller.resolve(held.addHandle())
+  /** Lets the renewal thread withdraw the key in a long block of the event loop. */
+  markWaiting(): WaitingKey | undefined {
+    this.waitingKey = this.session.waitingKeys?.add(this.key)
+    return this.waitingKey
+  }
+
+  /** Records that the cluster has shown the key as blocked, or as held by this ownership. */
+  markBusy(held?: SharedOwnership): void {
+    this.#isBusy = true
+    this.#held = held
+    for (const caller of this.#askers ?? []) {
+      const answer = this.#answer(caller)
+      if (answer !== undefined) caller.finish(answer)
     }
   }
 
-  /** Stops sharing the ownership. Call this before releasing it. */
-  stopSharing(): void {
-    this.#sharedOwnership = undefined
+  /**
+   * Whether a key that a lost response may have created is the caller's own. It may instead be from an
+   * earlier process, be about to be deleted, or come from the late request of an earlier caller with
+   * another value, such as another number of permits.
+   */
+  mayAdopt({ createRevision, value }: KeyValue, own: Uint8Array | string): boolean {
+    const { isResumed, waitingKeys } = this.session
+    if (isResumed || waitingKeys?.hasWithdrawn || createRevision === this.#doomedToken) return false
+    return Buffer.from(own).equals(value)
   }
 
-  /**
-   * Discards the lock unless it is in use. Call this after getting the lock from its session
-   * without acquiring it.
-   */
-  discardIfUnused(): void {
-    if (!this.#isLocked && !this.#strayKeys?.isActive) this.#onUnused()
+  /** Returns the key with this create revision. */
+  toOwnKey(token: number): OwnKey {
+    return new OwnKey(this.session, this.key, token, this.traits)
+  }
+
+  /** Deletes the key; see {@link OwnKey.delete}. After a failure, it goes on in the background. */
+  async delete(own: OwnKey): Promise<boolean> {
+    this.#isBusy = false
+    this.#held = undefined
+    try {
+      return await own.delete()
+    } catch (error) {
+      this.#doomedToken = own.token
+      this.deleteKeyLater()
+      throw error
+    }
+  }
+
+  /** Like {@link delete}, for a caller that does not know whether the key exists. */
+  async deleteLeftover(): Promise<void> {
+    const found = await readKey(this.session, this.key).catch((error: unknown) => {
+      this.deleteKeyLater()
+      throw error
+    })
+    const kv = found?.kv
+    if (kv?.lease === this.session.id) await this.delete(this.toOwnKey(kv.createRevision))
   }
 
   /** Passes the lock to the next caller. */
   release(): void {
     this.waitingKey?.end()
     this.waitingKey = undefined
-    this.#sharedOwnership = undefined
-    this.contention.setConfirmed(false)
-    const next = this.#queue.shift()
-    if (next !== undefined) next.resolve(undefined)
-    else {
-      this.#isLocked = false
-      this.contention.notifyObservers(false)
-      this.discardIfUnused()
-    }
+    this.#isBusy = false
+    this.#held = undefined
+    const next = this.#line?.values().next().value
+    this.isLocked = next !== undefined
+    if (next !== undefined) next.finish()
+    else if (!this.#strayKeys?.isActive) this.#all.delete(this.key)
   }
 
   /** Deletes the key if a request that got no response creates it after `revision`. */
@@ -157,15 +186,14 @@ export class LocalLock {
     this.#strayKeys.watch(revision + 1)
   }
 
-  /** Retries a failed deletion of the key as soon as possible. */
+  /** Deletes the key as soon as no caller uses it. */
   deleteKeyLater(): void {
     this.#strayKeys ??= new StrayKeys(this)
     if (this.session.alive) void this.#strayKeys.sweep()
   }
-}
 
-/** Lets the renewal thread withdraw the key in a long block. The caller must have the local lock. */
-export function markWaiting(localLock: LocalLock): WaitingKey | undefined {
-  localLock.waitingKey = localLock.session.waitingKeys?.add(localLock.key)
-  return localLock.waitingKey
+  #answer({ shareAs, isTry }: LineTerms): Answer | undefined {
+    if (shareAs !== undefined && this.#held?.shareAs === shareAs) return this.#held.addHandle()
+    return isTry && this.#isBusy ? 'busy' : undefined
+  }
 }

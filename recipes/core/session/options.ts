@@ -6,10 +6,10 @@ import {
   checkNotNegative,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../../client/internal.js'
 import { checkNotEmpty } from '../checks/names.js'
-import { pickReleaseOptions, RELEASE_NAMES, type ReleaseOptions } from './release-options.js'
+import { pickReleaseOptions, RELEASE_OPTIONS, type ReleaseOptions } from './release-options.js'
 
 /** Options for a `Session`. */
 export interface SessionOptions extends RequestOptions, ReleaseOptions {
@@ -47,22 +47,22 @@ export interface SourceTerms {
   readonly renewalMsMax?: number | undefined
 }
 
-/** Names of the {@link RequestOptions}. */
-export const REQUEST_NAMES: Known<keyof RequestOptions> = {
+/** The checks of the {@link RequestOptions}. */
+export const REQUEST_OPTIONS: OptionTable<RequestOptions> = {
   signal: true,
   timeoutMs: true,
   metadata: true,
   requireLeader: true,
 }
 
-/** Names of the {@link SessionOptions}. */
-export const SESSION_NAMES: Known<keyof SessionOptions> = {
+/** The checks of the {@link SessionOptions}. */
+export const SESSION_OPTIONS: OptionTable<SessionOptions> = {
   ttlSeconds: true,
   marginMs: true,
   blockedMsMax: true,
   owner: true,
-  ...RELEASE_NAMES,
-  ...REQUEST_NAMES,
+  ...RELEASE_OPTIONS,
+  ...REQUEST_OPTIONS,
 }
 
 export const DEFAULT_TTL_SECONDS = 10
@@ -98,7 +98,7 @@ export function getBlockedMsMax({
 
 /** Returns those of a recipe's options that are set and apply to its sessions. */
 export function pickSessionOptions(options: SessionOptions): SessionOptions {
-  const names = Object.keys(SESSION_NAMES) as (keyof SessionOptions)[]
+  const names = Object.keys(SESSION_OPTIONS) as (keyof SessionOptions)[]
   const set = names.filter((name) => options[name] !== undefined)
   return Object.fromEntries(set.map((name) => [name, options[name]]))
 }

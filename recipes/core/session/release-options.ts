@@ -4,7 +4,7 @@ import {
   checkInteger,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../../client/internal.js'
 
 /**
@@ -58,8 +58,11 @@ export interface ReleaseOptions {
   readonly releaseDelayMs?: number | undefined
 }
 
-/** Names of the {@link ReleaseOptions}. */
-export const RELEASE_NAMES: Known<keyof ReleaseOptions> = { releaseOn: true, releaseDelayMs: true }
+/** The checks of the {@link ReleaseOptions}. */
+export const RELEASE_OPTIONS: OptionTable<ReleaseOptions> = {
+  releaseOn: true,
+  releaseDelayMs: true,
+}
 
 /** Marks options whose `releaseOn` is a recipe's default, which the program has not asked for. */
 export const IS_DEFAULT = Symbol.for('conclave.release-by-default')

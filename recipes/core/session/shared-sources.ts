@@ -1,9 +1,9 @@
-/** The session sources that recipes share if they are created with a client. */
+/** Chooses the sessions of a standalone lock or similar recipe. Those on one client share theirs. */
 
 import type { Keyspace } from '../../../client/index.js'
-import { ClientMap } from '../../../client/internal.js'
-import { DEFAULT_GROUP } from './lease-groups.js'
-import type { ReleaseOptions } from './release-options.js'
+import { ClientMap, describeValue, invalidArgument } from '../../../client/internal.js'
+import { DEFAULT_GROUP, getLeaseGroup } from './lease-groups.js'
+import { pickReleaseOptions, type ReleaseOptions, rejectReleaseOptions } from './release-options.js'
 import type { Session } from './session.js'
 import { SessionSource } from './source.js'
 
@@ -43,7 +43,7 @@ class IdleClosingSource extends SessionSource {
 }
 
 /** Returns the source that all recipes with this client, these options and this lease group share. */
-export function getSharedSource(
+function getSharedSource(
   client: Keyspace,
   release = NO_OPTIONS,
   closesWhenIdle = true,
@@ -57,4 +57,53 @@ export function getSharedSource(
   // The owner names the process, so it is the same in all groups.
   const owner = group !== DEFAULT_GROUP && { owner: getSharedSource(client).owner }
   return sharedSources.set(client, key, new Source(client, { ...release, ...owner }))
+}
+
+/**
+ * Returns the sessions for a recipe: its first argument, or for a client, the source that is shared
+ * for these names and release options.
+ *
+ * @param names the recipe's name or names, which it has yet to check.
+ * @param closesWhenIdle false for a recipe that holds keys without a local lock.
+ * @throws {ConclaveError} `invalid-argument`, also if `base` is a session or a session source.
+ */
+export function chooseSessions(
+  base: Session | SessionSource | Keyspace,
+  names: string | readonly string[],
+  options: ReleaseOptions,
+  closesWhenIdle = true,
+): Session | SessionSource {
+  const hasSessions = base instanceof SessionSource || isSession(base)
+  if (!hasSessions && typeof base?.txn !== 'function')
+    throw invalidArgument(
+      `The first argument must be a client, a SessionSource or a Session, not ${describeValue(base)}. ` +
+        'Get one from connect(), new SessionSource(client) or await Session.create(client).',
+    )
+  if ('ttlSeconds' in Object(options))
+    throw invalidArgument(
+      "Unknown option 'ttlSeconds': the TTL belongs to the session. Pass new SessionSource(client, { ttlSeconds }) as the first argument.",
+    )
+  if ('blockedMsMax' in Object(options))
+    throw invalidArgument(
+      "Unknown option 'blockedMsMax': it belongs to the session. Pass new SessionSource(client, { blockedMsMax }) as the first argument.",
+    )
+  // The recipe reports options that are not an object.
+  const release = pickReleaseOptions(options ?? {})
+  if (!hasSessions)
+    return getSharedSource(base, release, closesWhenIdle, getCommonGroup(base, names))
+  rejectReleaseOptions(release)
+  return base
+}
+
+function isSession(base: object): base is Session {
+  return typeof (base as Partial<Session> | undefined)?.keyUnder === 'function'
+}
+
+/** Names in several groups use the lease of none of them. */
+function getCommonGroup(client: Keyspace, names: unknown): string {
+  const toGroup = (name: unknown) =>
+    typeof name === 'string' ? getLeaseGroup(client, name) : DEFAULT_GROUP
+  if (!Array.isArray(names)) return toGroup(names)
+  const first = toGroup(names[0])
+  return names.every((name) => toGroup(name) === first) ? first : DEFAULT_GROUP
 }

@@ -2,28 +2,28 @@
 
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import {
-  checkOptionNames,
+  type AnyOptionTable,
+  checkOptions,
   checkSignal,
-  type Known,
   recognizeCopies,
 } from '../../../client/internal.js'
 import { checkClient } from '../checks/values.js'
+import { commitUntil } from '../commits/commit.js'
 import { FailureReporter } from '../failure-reporter.js'
 import { onAbort, waitForAbort } from '../retry/abort.js'
 import { BackOff } from '../retry/back-off.js'
-import { retryUntilSettled } from '../retry/retry-until-settled.js'
 import { waitAtMost } from '../waiting/time-limit.js'
 import {
   checkSessionOptions,
   DEFAULT_TTL_SECONDS,
   generateOwner,
-  SESSION_NAMES,
+  SESSION_OPTIONS,
   type SessionOptions,
   type SourceTerms,
 } from './options.js'
 import { Session } from './session.js'
 
-const GET_NAMES: Known<'signal'> = { signal: true }
+const GET_OPTIONS: AnyOptionTable = { signal: checkSignal }
 const BACKOFF = { minMs: 100, maxMs: 5_000 }
 
 /**
@@ -54,7 +54,7 @@ export class SessionSource implements AsyncDisposable {
     /** @internal */ terms: SourceTerms = {},
   ) {
     checkClient(client)
-    checkOptionNames(options, SESSION_NAMES)
+    checkOptions(options, SESSION_OPTIONS)
     checkSessionOptions(options, options.ttlSeconds ?? DEFAULT_TTL_SECONDS)
     this.client = client
     this.#options = options
@@ -80,9 +80,8 @@ export class SessionSource implements AsyncDisposable {
    * @throws {ConclaveError} `cancelled`: the signal aborted; `closed`, `permission-denied`, ….
    */
   async get(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<Session> {
-    checkOptionNames(options, GET_NAMES)
+    checkOptions(options, GET_OPTIONS)
     const { signal } = options
-    checkSignal(signal)
     for (;;) {
       this.#checkOpen()
       if (signal?.aborted) throw createCancelledError(signal)
@@ -129,14 +128,10 @@ export class SessionSource implements AsyncDisposable {
     const options = { ...this.#options, owner, signal }
     const create = () => Session.create(this.client, options, this.#terms)
     await this.#backOff.wait(0)
-    const session = await retryUntilSettled(
-      this.client,
-      () => this.#isClosed(),
-      create,
-      signal,
-      BACKOFF,
-      this.failureReporter,
-    )
+    const session = await commitUntil(this.client, () => this.#isClosed(), create, signal, {
+      backoff: BACKOFF,
+      reporter: this.failureReporter,
+    })
     if (session === undefined) throw createClosedError()
     this.#session = session
     this.#renewed.add(session)

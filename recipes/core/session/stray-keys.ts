@@ -2,14 +2,19 @@
 
 import { runInCleanContext, sleep } from '../../../client/internal.js'
 import { keepWatching } from '../retry/read-and-watch.js'
-import { deleteLeftoverKey, type OwnKey, readKey } from './own-key.js'
+import { readKey } from './own-key.js'
+import type { SessionLease } from './session-lease.js'
 
 /** Delay before a failed deletion of a stray key is retried, in milliseconds. */
 const SWEEP_RETRY_DELAY_MS = 1_000
 
 /** The `LocalLock` of the key. No caller uses the key while it is being deleted. */
-interface KeyLock extends OwnKey {
-  acquire(waiting: undefined): Promise<unknown>
+interface KeyLock {
+  readonly session: SessionLease
+  readonly key: string
+  tryAcquire(): boolean
+  wait(waiting: undefined): Promise<unknown>
+  deleteLeftover(): Promise<void>
   release(): void
 }
 
@@ -18,6 +23,8 @@ export class StrayKeys {
   readonly #lock: KeyLock
   #isWatching = false
   #isSweeping = false
+  /** Whether the key may have been put since the sweep last read it. */
+  #isDue = false
 
   constructor(lock: KeyLock) {
     this.#lock = lock
@@ -46,33 +53,26 @@ export class StrayKeys {
     })
   }
 
-  /**
-   * Deletes a stray key when the lock is free. Retries until it succeeds or the session is lost.
-   */
+  /** Deletes a stray key when the lock is free. Retries until it succeeds or the session is lost. */
   async sweep(): Promise<void> {
+    const lock = this.#lock
+    const { session } = lock
+    this.#isDue = true
     if (this.#isSweeping) return
     this.#isSweeping = true
-    const { client, signal } = this.#lock.session
-    while (!(await this.#trySweep()) && this.#lock.session.alive)
-      await sleep(client.clock, SWEEP_RETRY_DELAY_MS, signal)
-  }
-
-  /** Returns false if a stray key may remain. */
-  async #trySweep(): Promise<boolean> {
-    try {
-      await this.#lock.acquire(undefined)
-    } catch {
-      return false
-    }
-    this.#isSweeping = false
-    try {
-      await deleteLeftoverKey(this.#lock)
-      return true
-    } catch {
-      this.#isSweeping = true
-      return false
-    } finally {
-      this.#lock.release()
+    while (this.#isSweeping) {
+      let isLocked = false
+      try {
+        isLocked = lock.tryAcquire() || (await lock.wait(undefined)) === undefined
+        this.#isDue = false
+        await lock.deleteLeftover()
+        this.#isSweeping = this.#isDue && session.alive
+        lock.release()
+      } catch {
+        if (isLocked) lock.release()
+        await sleep(session.client.clock, SWEEP_RETRY_DELAY_MS, session.signal)
+        this.#isSweeping = session.alive
+      }
     }
   }
 }

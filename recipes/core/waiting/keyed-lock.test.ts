@@ -14,7 +14,12 @@ test('shared calls run together, and a call that gives up lets no exclusive one 
       started.push(name)
       return promise
     }
-    const done = withKeyedLock(new WaitContext(client, { signal }, name), 'key', run, mode)
+    const done = withKeyedLock(
+      new WaitContext(client, { label: name }, { signal }),
+      'key',
+      run,
+      mode,
+    )
     return async () => {
       resolve()
       await done.finally(() => new Promise(setImmediate))

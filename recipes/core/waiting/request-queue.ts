@@ -9,8 +9,8 @@
 
 import { ConclaveError, type Keyspace } from '../../../client/index.js'
 import { createOutcomeUnknownError } from '../errors.js'
-import { type OperationInfo, runOperation } from './operation.js'
-import type { WaitOptions } from './wait-context.js'
+import type { Limits } from './limits.js'
+import { runWait, type WaitSubject } from './wait-context.js'
 
 /** One queued request. */
 export interface PendingRequest<Request, Grant> {
@@ -26,7 +26,7 @@ export interface PendingRequest<Request, Grant> {
 }
 
 /** How a {@link RequestQueue} behaves. */
-export interface RequestQueueOptions extends Partial<OperationInfo> {
+export interface RequestQueueOptions extends Partial<WaitSubject> {
   /** Upper bound on queued requests. Default: 100,000. */
   readonly sizeMax?: number
 }
@@ -38,7 +38,7 @@ export class RequestQueue<Request, Grant> {
   readonly #client: Keyspace
   readonly #label: string
   readonly #sizeMax: number
-  readonly #info: OperationInfo
+  readonly #info: WaitSubject
   readonly #pendingRequests = new Set<PendingRequest<Request, Grant>>()
 
   /** @param label subject of error messages, such as "The counter 'a'". */
@@ -79,18 +79,23 @@ export class RequestQueue<Request, Grant> {
    * Queues a request and waits until it is granted.
    *
    * @throws {ConclaveError} `too-many-requests`: the queue is full; `cancelled`,
-   *   `deadline-exceeded`, `invalid-argument`; or the error passed to `reject`.
+   *   `deadline-exceeded`; or the error passed to `reject`.
    */
-  enqueue(request: Request, options: WaitOptions): Promise<Grant> {
-    return runOperation(this.#client, this.#info, options, async (waiting) => {
-      waiting.throwIfEnded()
-      if (this.size >= this.#sizeMax)
-        throw new ConclaveError(
-          'too-many-requests',
-          `${this.#label} already has ${this.#sizeMax} calls waiting in this process, which is the limit.`,
-        )
-      return this.#waitForGrant(request, waiting.signal)
-    })
+  enqueue(request: Request, limits: Limits, confirm?: WaitSubject['confirm']): Promise<Grant> {
+    return runWait(
+      this.#client,
+      confirm ? { ...this.#info, confirm } : this.#info,
+      limits,
+      async (waiting) => {
+        waiting.throwIfEnded()
+        if (this.size >= this.#sizeMax)
+          throw new ConclaveError(
+            'too-many-requests',
+            `${this.#label} already has ${this.#sizeMax} calls waiting in this process, which is the limit.`,
+          )
+        return this.#waitForGrant(request, waiting.signal)
+      },
+    )
   }
 
   #waitForGrant(request: Request, signal: AbortSignal): Promise<Grant> {

@@ -2,7 +2,9 @@
 
 import type { Keyspace, RequestOptions } from '../../../client/index.js'
 import { KeyedLock, type KeyedLockMode, withTimeLeft } from '../../../client/internal.js'
-import { noteResponse, runRequests, startTimeLimit } from './run-requests.js'
+import { limitCall, startTimeLimit } from './limits.js'
+import { noteResponse } from './responses.js'
+import { runWait } from './wait-context.js'
 
 /**
  * Runs a call after the earlier ones for the same key, so that the last one wins.
@@ -21,10 +23,10 @@ export async function runInOrder<Options extends RequestOptions, T>(
   let left = withTimeLeft(client.clock, options)
   try {
     if (!lock.tryAcquire(key)) {
-      const wait = { signal: options.signal, timeoutMs: options.timeoutMs }
-      const getLeftMs = startTimeLimit(client, wait)
+      const limits = limitCall(client, { signal: options.signal, timeoutMs: options.timeoutMs })
+      const getLeftMs = startTimeLimit(client, limits)
       const info = { label: `Earlier calls that change '${key}'` }
-      await runRequests(client, info, wait, (waiting) => lock.acquire(key, waiting))
+      await runWait(client, info, limits, (waiting) => lock.acquire(key, waiting))
       if (options.timeoutMs === undefined)
         left = { ...options, timeoutMs: Math.max(1, Math.ceil(getLeftMs())) }
     }

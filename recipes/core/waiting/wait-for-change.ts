@@ -2,8 +2,7 @@
 
 import type { Range, WatchEvent, Watcher } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import { hasCode, isOutcomeUnknown, isTransient, withOutcomeUnknown } from '../errors.js'
-import { retryUntilAborted } from '../retry/retry-until-settled.js'
+import { hasCode, isTransient } from '../errors.js'
 import type { WaitContext } from './wait-context.js'
 
 /** A key or range that may unblock a waiting key when it changes. */
@@ -19,27 +18,6 @@ type Waiting = Pick<WaitContext, 'client' | 'signal'> & Partial<Pick<WaitContext
 
 /** Delay before a failed watch is retried, in milliseconds. */
 const RETRY_MS = 100
-
-/**
- * Retries an idempotent request until it succeeds or the wait ends.
- *
- * @throws the error that ended the wait, or one that is not transient. It has `outcomeUnknown` if
- *   an attempt may have been applied.
- */
-export async function retryWhileWaiting<T>(
-  waiting: WaitContext,
-  run: () => Promise<T>,
-): Promise<T> {
-  let isInDoubt = false
-  try {
-    return await retryUntilAborted(waiting.client, waiting.signal, run, (failure) => {
-      isInDoubt ||= isOutcomeUnknown(failure)
-      waiting.throwIfEnded()
-    })
-  } catch (error) {
-    throw isInDoubt ? withOutcomeUnknown(error) : error
-  }
-}
 
 /**
  * Resolves when a watched key may have changed after `revision`. The caller must then check its

@@ -9,7 +9,7 @@ import {
 } from '../../../client/index.js'
 import { isError } from '../../../client/internal.js'
 import { hasCode, isTransient } from '../errors.js'
-import { findOutage } from '../retry/unanswered-requests.js'
+import { findOutage } from './responses.js'
 
 /** What blocks a wait: an error, or a clause such as "the key a/b is in front". */
 export type Obstacle = Error | string
@@ -49,6 +49,17 @@ export function createTimeoutError(client: Keyspace, wait: TimedOutWait): Concla
   // The caller's signal may have had no time left.
   const advice = `The call had waited ${Math.round(elapsedMs)} ms. Give the signal more time.`
   return new ConclaveError('deadline-exceeded', `${message}. ${advice}`, { cause: abortReason })
+}
+
+/** Creates the error of a call that has timed out on a short path, without a wait. */
+export function createRequestTimeout(client: Keyspace, label: string, timeoutMs: number) {
+  const message = `Timed out after ${timeoutMs} ms waiting for ${label}`
+  return createTimeoutError(client, {
+    message,
+    elapsedMs: timeoutMs,
+    obstacle: undefined,
+    abortReason: undefined,
+  })
 }
 
 /** As with a request of the client, a time limit that passes in an outage gives `unavailable`. */

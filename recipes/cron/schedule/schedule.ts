@@ -8,10 +8,10 @@
 
 import {
   checkInteger,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../../client/internal.js'
 import { checkNotEmpty } from '../../core/checks/names.js'
 import { DAY_SECONDS, daysFromCivil, YEAR_MAX } from './civil-time.js'
@@ -63,10 +63,10 @@ export interface ScheduleOptions {
   readonly dialect?: CronDialect | undefined
 }
 
-const OPTION_NAMES: Known<keyof ScheduleOptions> = {
+const OPTIONS: OptionTable<ScheduleOptions> = {
   timeZone: true,
   dst: true,
-  name: true,
+  name: checkNotEmpty,
   dayMatch: true,
   dialect: true,
 }
@@ -142,7 +142,7 @@ export function parseSchedule(text: string, options: ScheduleOptions = {}): Sche
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function parsePlainSchedule(text: string, options: ScheduleOptions): Schedule {
-  checkOptions(options)
+  checkScheduleOptions(options)
   return new ParsedSchedule(text, parseOccurrences(text, options), NO_WARNINGS)
 }
 
@@ -153,7 +153,7 @@ export function parsePlainSchedule(text: string, options: ScheduleOptions): Sche
  * @throws {ConclaveError} `invalid-argument`.
  */
 export function toPlainSchedule(text: string, options: ScheduleOptions): PlainSchedule {
-  checkOptions(options)
+  checkScheduleOptions(options)
   if (typeof text !== 'string' || text.trim() === '')
     throw invalidArgument(
       `The schedule must have five fields or be a nickname such as @daily, not ${describeValue(text)}.`,
@@ -194,14 +194,13 @@ function parseOccurrences(text: string, options: ScheduleOptions): Occurrences {
 }
 
 /** @throws {ConclaveError} `invalid-argument`. */
-function checkOptions(options: ScheduleOptions): void {
-  checkOptionNames(options, OPTION_NAMES)
-  const { dst = 'debian', dayMatch = 'or', name } = options
+function checkScheduleOptions(options: ScheduleOptions): void {
+  checkOptions(options, OPTIONS)
+  const { dst = 'debian', dayMatch = 'or' } = options
   if (!['debian', 'skip', 'twice'].includes(dst))
     throw invalidArgument(`dst must be 'debian', 'skip' or 'twice', not ${describeValue(dst)}.`)
   if (!['or', 'and'].includes(dayMatch))
     throw invalidArgument(`dayMatch must be 'or' or 'and', not ${describeValue(dayMatch)}.`)
-  if (name !== undefined) checkNotEmpty(name, 'name')
   checkDialect(options.dialect)
 }
 

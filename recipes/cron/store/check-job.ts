@@ -4,13 +4,13 @@ import {
   checkBoolean,
   checkInteger,
   checkObject,
-  checkOptionNames,
+  checkOptions,
   checkString,
   describeValue,
   encodeJson,
   invalidArgument,
-  type Known,
   messageOf,
+  type OptionTable,
 } from '../../../client/internal.js'
 import { checkNotEmpty } from '../../core/checks/names.js'
 import { toPlainSchedule } from '../schedule/schedule.js'
@@ -26,7 +26,7 @@ import {
 import { createTicks } from './ticks.js'
 
 /** The options that both `Cron.put` and `Coordinator.schedule` take. */
-export const JOB_OPTION_NAMES = {
+export const JOB_OPTIONS = {
   dialect: true,
   timeZone: true,
   dst: true,
@@ -51,19 +51,19 @@ export const JOB_OPTION_NAMES = {
   historyAgeMs: true,
 } as const
 
-const JOB_NAMES: Known<keyof CronJob> = {
+const JOB_FIELDS: OptionTable<CronJob> = {
   name: true,
   schedule: true,
   runAtMs: true,
   runInMs: true,
-  removeWhenDone: true,
+  removeWhenDone: checkBoolean,
   after: true,
-  handler: true,
+  handler: checkShortName,
   tags: true,
-  ...JOB_OPTION_NAMES,
+  ...JOB_OPTIONS,
 }
 
-const AFTER_NAMES: Known<keyof JobAfter> = { job: true, on: true }
+const AFTER_OPTIONS: OptionTable<JobAfter> = { job: true, on: true }
 
 /** A transaction has a name in many keys, and must fit into a request. */
 const NAME_BYTES_MAX = 4_096
@@ -130,10 +130,9 @@ function readSchedule(schedule: string, { timeZone, dialect }: CronJob) {
 
 function checkJob(job: CronJob): void {
   checkObject(job, 'job', "{ name: 'invoices', schedule: '0 6 * * *' }")
-  checkOptionNames(job, JOB_NAMES)
+  checkOptions(job, JOB_FIELDS)
   checkParts(job)
   checkShortName(job.name, 'name')
-  if (job.handler !== undefined) checkShortName(job.handler, 'handler')
   const times = [job.schedule, job.runAtMs, job.runInMs].filter((time) => time !== undefined)
   if (times.length > 1)
     throw invalidArgument(
@@ -145,7 +144,6 @@ function checkJob(job: CronJob): void {
   checkOneOf(job.recover, ['mark-lost', 'rerun'], 'recover')
   if (job.nodes !== 'all') checkOptionalWhole(job.nodes, 'nodes', 1, NODES_MAX)
   checkAfter(job)
-  if (job.removeWhenDone !== undefined) checkBoolean(job.removeWhenDone, 'removeWhenDone')
   if (job.removeWhenDone === true && (job.runAtMs ?? job.runInMs) === undefined)
     throw invalidArgument(`removeWhenDone needs runAtMs or runInMs in the job '${job.name}'.`)
 }
@@ -155,7 +153,7 @@ function checkParts({ after, tags, pauseOnFailure, timeZone, dst }: CronJob): vo
   checkOneOf(dst, ['debian', 'skip', 'twice'], 'dst')
   if (after !== undefined) {
     checkObject(after, 'after', "{ job: 'import' }")
-    checkOptionNames(after, AFTER_NAMES)
+    checkOptions(after, AFTER_OPTIONS)
   }
   if (tags !== undefined) checkTags(tags)
   if (pauseOnFailure !== undefined) checkBoolean(pauseOnFailure, 'pauseOnFailure')

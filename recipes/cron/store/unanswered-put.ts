@@ -13,7 +13,7 @@ import {
   op,
   type RequestOptions,
 } from '../../../client/index.js'
-import { runOperation } from '../../core/waiting/operation.js'
+import { runWait } from '../../core/waiting/wait-context.js'
 
 /** A conditional put of a job or a run. */
 export interface JobPut {
@@ -52,7 +52,7 @@ export async function settlePut(
   // The job is unchanged, or the store has been restored from a backup.
   if ((current?.modRevision ?? revision) <= readRevision) return undefined
   const wait = { signal: request.signal, timeoutMs: request.timeoutMs }
-  return runOperation(client, { label: `the changes to '${key}'` }, wait, async (waiting) => {
+  return runWait(client, { label: `the changes to '${key}'` }, wait, async (waiting) => {
     const options = { startRevision: readRevision + 1, signal: waiting.signal }
     for await (const { kv } of client.watch({ from: fence, to: `${key}\0` }, options))
       if (kv.keyString === key || kv.keyString === fence)

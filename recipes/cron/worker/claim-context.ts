@@ -1,7 +1,7 @@
 /** What the parts of a node's worker share. */
 
 import type { Keyspace } from '../../../client/index.js'
-import type { Owner } from '../../core/owner.js'
+import type { Scope } from '../../core/scope/scope.js'
 import type { CronKeys } from '../store/keys.js'
 import type { LiveIndex } from '../store/live-index.js'
 import type { CronReporter } from './cron-reporter.js'
@@ -13,7 +13,7 @@ export interface ClaimContext {
   readonly keys: CronKeys
   readonly node: string
   /** The coordinator of the node, if it has one. */
-  readonly owner: Owner | undefined
+  readonly scope: Scope
   readonly handlers: ReadonlyMap<string, JobHandler>
   readonly reports: CronReporter
   /** The current index. */

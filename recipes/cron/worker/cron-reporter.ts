@@ -1,9 +1,10 @@
 /** Reports what a node does, and its problems, as events. Logs problems that have no listener. */
 
-import { ConclaveError, type Keyspace } from '../../../client/index.js'
+import { ConclaveError } from '../../../client/index.js'
 import { formatDate, type TypedEvents } from '../../../client/internal.js'
-import { type FailureListener, FailureReporter } from '../../core/failure-reporter.js'
+import type { FailureListener, FailureReporter } from '../../core/failure-reporter.js'
 import { LimitedLog } from '../../core/limited-log.js'
+import type { Scope } from '../../core/scope/scope.js'
 import { DROP_CAUSES, type DroppedTicks } from '../store/dropped-ticks.js'
 import type { LaneId } from '../store/keys.js'
 import type { RunOutcome, RunRecord } from '../store/records.js'
@@ -30,15 +31,25 @@ export class CronReporter {
   readonly #log: LimitedLog
   readonly #warnings = new Set<string>()
 
-  constructor(client: Keyspace, group: string, events: TypedEvents<CronEvents>) {
+  constructor(
+    scope: Scope,
+    group: string,
+    events: TypedEvents<CronEvents>,
+    isClosed: () => boolean,
+  ) {
     this.events = events
     const advice = ' Listen to the events of the Cron to see them all.'
-    this.#log = new LimitedLog(client, `Cron group '${group}': `, advice)
+    this.#log = new LimitedLog(scope.client, `Cron group '${group}': `, advice)
     this.listener = {
       onFailure: (error) => this.#emit('error', error),
       onRecovered: (event) => this.#emit('reconnected', event),
     }
-    this.failures = new FailureReporter(client, `The cron group '${group}'`, this.listener)
+    this.failures = scope.createReporter(
+      'jobs',
+      `The cron group '${group}'`,
+      isClosed,
+      this.listener,
+    )
   }
 
   /** Why the node cannot run its jobs. */

@@ -11,8 +11,8 @@
 
 import { compare, op } from '../../../client/index.js'
 import { randomId, sleep } from '../../../client/internal.js'
+import { commitUntil } from '../../core/commits/commit.js'
 import { waitForAbort } from '../../core/retry/abort.js'
-import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
 import type { SessionSource } from '../../core/session/source.js'
 import type { CronKeys } from '../store/keys.js'
@@ -154,7 +154,7 @@ export class NodeRegistration {
         .txn()
         .then(...deletions, ...this.#deleteAdditions(session))
         .commit()
-    await retryUntilSettled(client, () => !session.alive, remove, session.signal)
+    await commitUntil(client, () => !session.alive, remove, session.signal)
   }
 
   get #isWriteDue(): boolean {
@@ -218,7 +218,7 @@ export class NodeRegistration {
           this.#hasFailed = true
           throw error
         })
-    const result = await retryUntilSettled(client, () => !session.alive, put, session.signal)
+    const result = await commitUntil(client, () => !session.alive, put, session.signal)
     if (result === undefined) return
     this.#putKeys = new Set([key])
     this.#revision = result.revision
@@ -232,7 +232,7 @@ export class NodeRegistration {
     const isUnchanged = compare(this.#keys.member(this.#node)).modRevision('=', this.#revision)
     const write = op.put(key, JSON.stringify(addition), { lease })
     const put = () => client.txn().if(isUnchanged).then(write).commit()
-    const result = await retryUntilSettled(client, () => !session.alive, put, session.signal)
+    const result = await commitUntil(client, () => !session.alive, put, session.signal)
     if (!result?.succeeded) this.#isStale = true
   }
 

@@ -114,10 +114,11 @@ export class Run {
     this.job = job
     this.phase = 'running'
     this.#startedMs = this.session.client.clock.wall()
-    const { keys, owner } = this.#deps.context
+    const { keys, scope } = this.#deps.context
     const marker = keys.marker(this.open, this.open.run)
-    const callback = new Callback(this.session, marker, this.#work, {
-      ...{ owner, activity, timeoutMs: job.handlerTimeoutMs },
+    const callback = new Callback(scope, this.session, marker, this.#work, {
+      activity,
+      timeoutMs: job.handlerTimeoutMs,
       defer: (task) => this.#deps.calls.add(task),
       onStop: (cause, error) => this.#recordStop(cause, error),
     })

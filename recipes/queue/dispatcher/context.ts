@@ -11,8 +11,8 @@ import {
   type Timer,
 } from '../../../client/index.js'
 import { getDelayClock } from '../../../client/internal.js'
+import { commit } from '../../core/commits/commit.js'
 import { onAbort } from '../../core/retry/abort.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
 import { isTooLarge, limitToSession } from '../store/guarded.js'
 import type { QueueKeys } from '../store/keys.js'
@@ -124,7 +124,7 @@ export class DispatcherContext {
 
   /** Retries a request that is safe to repeat. */
   retry<T>(send: () => Promise<T>): Promise<T> {
-    return retryUntilAborted(this.client, this.signal, send)
+    return commit({ client: this.client, signal: this.signal }, send)
   }
 
   /**

@@ -10,7 +10,7 @@
 
 import type { Keyspace, Lease } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
+import { commit } from '../../core/commits/commit.js'
 import { grantLease } from '../../core/session/lease.js'
 
 const RENEW_MS = 400
@@ -74,7 +74,7 @@ export class RoleLease {
     for (let pause = sleep(client.clock, RENEW_MS, signal); ;) {
       await pause
       pause = sleep(client.clock, RENEW_MS, signal)
-      await retryUntilAborted(client, signal, () => client.lease.keepAliveOnce(lease, { signal }))
+      await commit({ client, signal }, () => client.lease.keepAliveOnce(lease, { signal }))
     }
   }
 }

@@ -21,10 +21,10 @@ import {
   op,
 } from '../../../client/index.js'
 import { applyJitter, ClientMap, sleep } from '../../../client/internal.js'
+import { commit } from '../../core/commits/commit.js'
 import { hasCode, isTransient } from '../../core/errors.js'
 import { onAbort, waitForAbort } from '../../core/retry/abort.js'
 import { BackOff } from '../../core/retry/back-off.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { getQueueLeaseGroup } from '../../core/session/lease-groups.js'
 import type { Session } from '../../core/session/session.js'
 import { limitToSession } from '../store/guarded.js'
@@ -217,7 +217,7 @@ export class Role {
       txn.then(op.delete(keys.all('offer')), this.#createResignOp('control/deputy'))
     const read = op.get(keys.all('control'))
     txn.then(op.put(keys.one(role), id, { lease }), read).else(read)
-    const { responses, revision } = await retryUntilAborted(this.#client, signal, () =>
+    const { responses, revision } = await commit({ client: this.#client, signal }, () =>
       txn.commit(limitToSession(session)),
     )
     this.updateAll(getKeyValues(responses.at(-1)), revision)

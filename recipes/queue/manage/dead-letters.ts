@@ -2,20 +2,20 @@
 
 import { type Keyspace, type KeyValue, op, type RequestOptions } from '../../../client/index.js'
 import {
-  checkInteger,
   checkObject,
-  checkOptionNames,
-  type Known,
+  checkOptions,
+  integerFrom,
+  type OptionTable,
   withTimeLeft,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../core/checks/names.js'
 import { checkInternalCall } from '../../core/checks/values.js'
 import type { Failure } from '../../core/failure-record.js'
-import type { PendingWork } from '../../core/pending/pending-work.js'
-import { trackMethods } from '../../core/pending/track-methods.js'
+import type { RunningWork } from '../../core/scope/running-work.js'
+import { trackMethods } from '../../core/scope/track-methods.js'
 import { compareStrings, SortedList } from '../../core/sorted-list.js'
-import { runRequests } from '../../core/waiting/run-requests.js'
-import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../../core/waiting/wait-context.js'
+import { limitCall, WAIT_OPTIONS, type WaitOptions } from '../../core/waiting/limits.js'
+import { runWait, type WaitContext } from '../../core/waiting/wait-context.js'
 import { findAction } from '../lookup/call-table.js'
 import { locateLetters } from '../lookup/locate.js'
 import { type Decoder, tryDecodeItemValue } from '../store/item-value.js'
@@ -66,21 +66,21 @@ export interface DeadListOptions extends RequestOptions {
   readonly after?: string | undefined
 }
 
-const LIST_NAMES: Known<keyof DeadListOptions> = {
-  limit: true,
-  after: true,
-  signal: true,
-  timeoutMs: true,
-  metadata: true,
-  requireLeader: true,
-}
-
 type LetterTest = (record: DeadRecord | undefined) => boolean
 
 const LIMIT = 100
 const LIMIT_MAX = 1_000
 /** Values per request; each may be up to 1 MiB. */
 const VALUES_AT_ONCE = 16
+
+const LIST_OPTIONS: OptionTable<DeadListOptions> = {
+  limit: integerFrom(1, LIMIT_MAX),
+  after: checkSegment,
+  signal: true,
+  timeoutMs: true,
+  metadata: true,
+  requireLeader: true,
+}
 
 const getId = (kv: KeyValue) => getEnding(kv.keyString)
 
@@ -115,10 +115,10 @@ export class DeadLetters<T = unknown> {
   readonly #keys: QueueKeys
   readonly #changer: ItemChanger
   readonly #codec: Decoder<T>
-  readonly #pending: PendingWork
+  readonly #work: RunningWork
 
   static {
-    trackMethods(DeadLetters.prototype, (one) => one.#pending, [
+    trackMethods(DeadLetters.prototype, (one) => one.#work, [
       'count',
       'list',
       'requeue',
@@ -129,13 +129,13 @@ export class DeadLetters<T = unknown> {
   }
 
   /** @internal Use `Queue.dead`. */
-  constructor(changer: ItemChanger, codec: Decoder<T>, pending: PendingWork) {
+  constructor(changer: ItemChanger, codec: Decoder<T>, work: RunningWork) {
     checkInternalCall(changer instanceof ItemChanger, 'DeadLetters', 'queue.dead')
     this.#changer = changer
     this.#client = changer.client
     this.#keys = changer.keys
     this.#codec = codec
-    this.#pending = pending
+    this.#work = work
   }
 
   /** Returns the number of dead letters. */
@@ -146,11 +146,9 @@ export class DeadLetters<T = unknown> {
 
   /** Lists dead letters, sorted by id. */
   async list(options: DeadListOptions = {}): Promise<DeadLetter<T>[]> {
-    checkOptionNames(options, LIST_NAMES)
+    checkOptions(options, LIST_OPTIONS)
     const { limit = LIMIT, after, ...rest } = options
     const request = withTimeLeft(this.#client.clock, rest)
-    checkInteger(limit, 'limit', 1, LIMIT_MAX)
-    if (after !== undefined) checkSegment(after, 'after')
     const keys = this.#keys
     const range = toRangeAfter(keys.all('dead'), after && keys.in('dead', after))
     const { kvs } = await this.#client.kv.getAll(range, { ...request, limit })
@@ -213,15 +211,15 @@ export class DeadLetters<T = unknown> {
   }
 
   async #removeOne(id: string, options: WaitOptions, removal: Change): Promise<boolean> {
-    checkOptionNames(options, WAIT_NAMES)
+    checkOptions(options, WAIT_OPTIONS)
     checkSegment(id, 'id')
     return this.#changer.changeOne(id, options, removal)
   }
 
   async #removeAll(options: WaitOptions, run: (waiting: WaitContext) => Promise<number>) {
-    checkOptionNames(options, WAIT_NAMES)
+    checkOptions(options, WAIT_OPTIONS)
     const info = { label: `the removal of the dead letters in the queue '${this.#keys.name}'` }
-    return runRequests(this.#client, info, options, run)
+    return runWait(this.#client, info, limitCall(this.#client, options), run)
   }
 
   /** Lists the ids of all letters, in the order of their items. Their keys are ordered by id. */

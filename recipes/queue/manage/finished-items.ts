@@ -8,12 +8,12 @@ import { compare, type KeyValue, op } from '../../../client/index.js'
 import {
   checkList,
   checkNotNegative,
-  checkOptionNames,
+  checkOptions,
   invalidArgument,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../core/checks/names.js'
-import { runRequests } from '../../core/waiting/run-requests.js'
-import { WAIT_NAMES, type WaitContext, type WaitOptions } from '../../core/waiting/wait-context.js'
+import { limitCall, WAIT_OPTIONS, type WaitOptions } from '../../core/waiting/limits.js'
+import { runWait, type WaitContext } from '../../core/waiting/wait-context.js'
 import { type KeepingQueue, locateForChange } from '../lookup/cancelled-items.js'
 import type { Located } from '../lookup/locate.js'
 import { retryRequest } from '../store/guarded.js'
@@ -43,7 +43,7 @@ export async function deleteFinished(
   queue: KeepingQueue,
   options: DeleteFinishedOptions,
 ): Promise<number> {
-  checkOptionNames(options, { ...WAIT_NAMES, ids: true, olderThanMs: true })
+  checkOptions(options, { ...WAIT_OPTIONS, ids: true, olderThanMs: true })
   const [{ client, keys }, { ids, olderThanMs, ...wait }] = [queue, options]
   if ((ids === undefined) === (olderThanMs === undefined))
     throw invalidArgument(
@@ -55,7 +55,7 @@ export async function deleteFinished(
   for (const id of chosen ?? []) checkSegment(id, 'id')
   const untilMs = olderThanMs ? client.clock.wall() - olderThanMs : Number.POSITIVE_INFINITY
   const info = { label: `the deletion of finished items in the queue '${keys.name}'` }
-  return runRequests(client, info, wait, async (waiting) => {
+  return runWait(client, info, limitCall(client, wait), async (waiting) => {
     const deletion = new Deletion(queue, untilMs, waiting)
     await (chosen ? deletion.deleteIds(chosen) : deletion.deleteAll())
     return deletion.count

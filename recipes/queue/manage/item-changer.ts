@@ -11,8 +11,8 @@ import { type LeasePool, withKeyedLock } from '../../../client/internal.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
 import { type FairnessParts, NO_PARTS } from '../../core/fairness/fair-access.js'
 import { isNoRoom, markBacklog } from '../../core/no-room.js'
-import { runRequests } from '../../core/waiting/run-requests.js'
-import type { WaitContext, WaitOptions } from '../../core/waiting/wait-context.js'
+import { limitCall, type WaitOptions } from '../../core/waiting/limits.js'
+import { runWait, type WaitContext } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'
 import { locateForChange } from '../lookup/cancelled-items.js'
 import { guardLocated } from '../lookup/changes.js'
@@ -65,7 +65,7 @@ export class ItemChanger {
     run: (waiting: WaitContext) => Promise<T>,
   ): Promise<T> {
     const info = { label: `the change of the item ${id} in the queue '${this.keys.name}'` }
-    return runRequests(this.client, info, options, (waiting) =>
+    return runWait(this.client, info, limitCall(this.client, options), (waiting) =>
       withKeyedLock(waiting, this.keys.in('at', id), () => run(waiting)),
     )
   }

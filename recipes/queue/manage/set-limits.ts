@@ -1,8 +1,8 @@
 /** Stores the limits of a queue. */
 
 import { type Keyspace, op } from '../../../client/index.js'
-import { runRequests } from '../../core/waiting/run-requests.js'
-import type { WaitOptions } from '../../core/waiting/wait-context.js'
+import { limitCall, type WaitOptions } from '../../core/waiting/limits.js'
+import { runWait } from '../../core/waiting/wait-context.js'
 import { retryRequest } from '../store/guarded.js'
 import { changeAll } from '../store/key-batches.js'
 import { getEnding, type QueueKeys } from '../store/keys.js'
@@ -20,7 +20,7 @@ export function storeLimits(
 ): Promise<void> {
   const [key, text] = [keys.one('status/limits'), encodeRecord(checkLimits(limits))]
   const info = { label: `the change of the limits of the queue '${keys.name}'` }
-  return runRequests(client, info, options, async (waiting) => {
+  return runWait(client, info, limitCall(client, options), async (waiting) => {
     const { signal } = waiting
     const read = async () =>
       (await retryRequest(waiting, () => client.kv.get(key, { signal }))) ?? undefined

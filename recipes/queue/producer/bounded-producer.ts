@@ -11,7 +11,7 @@ import { applyJitter, ClientMap, type LeasePool, sleep } from '../../../client/i
 import { hasCode, isTransient } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
 import { SortedList } from '../../core/sorted-list.js'
-import { noteResponse } from '../../core/waiting/run-requests.js'
+import { noteResponse } from '../../core/waiting/responses.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
 import { IdConflictError, QueueFullError } from '../errors.js'
 import { listItemRanges } from '../lookup/locate.js'

@@ -7,7 +7,7 @@ import {
   checkWellFormed,
   describeValue,
   invalidArgument,
-  type Known,
+  type OptionTable,
 } from '../../../client/internal.js'
 import { checkSegment } from '../../core/checks/names.js'
 import type { Located } from '../lookup/locate.js'
@@ -67,7 +67,7 @@ export interface ItemOptions {
   readonly backoffMaxMs?: number | undefined
 }
 
-export const UPSERT_NAMES: Known<Exclude<keyof ItemOptions, 'id'>> = {
+export const UPSERT_OPTIONS: OptionTable<Omit<ItemOptions, 'id'>> = {
   priority: true,
   delayMs: true,
   group: true,
@@ -78,7 +78,7 @@ export const UPSERT_NAMES: Known<Exclude<keyof ItemOptions, 'id'>> = {
   backoffMaxMs: true,
 }
 
-export const ITEM_NAMES: Known<keyof ItemOptions> = { ...UPSERT_NAMES, id: true }
+export const ITEM_OPTIONS: OptionTable<ItemOptions> = { ...UPSERT_OPTIONS, id: true }
 
 /** An item ready to be sent. */
 export interface NewItem extends Pick<EncodedValue, 'large'> {

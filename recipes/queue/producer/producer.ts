@@ -4,14 +4,14 @@ import { applyJitter, sleep, withBusyLocks, withKeyedLock } from '../../../clien
 import { isNoRoom } from '../../core/no-room.js'
 import type { OutageBuffer } from '../../core/outage/outage-buffer.js'
 import { findTurn } from '../../core/outage/write-line.js'
-import { type OperationInfo, runOperation } from '../../core/waiting/operation.js'
-import { noteResponse, runRequests } from '../../core/waiting/run-requests.js'
 import {
-  type WaitContext,
+  type Limits,
+  limitCall,
+  type WaitLimitOptions,
   type WaitOptions,
-  withBlockLimit,
-} from '../../core/waiting/wait-context.js'
-import type { WaitLimitOptions } from '../../core/waiting/wait-limit.js'
+} from '../../core/waiting/limits.js'
+import { noteResponse } from '../../core/waiting/responses.js'
+import { runWait, type WaitContext, type WaitSubject } from '../../core/waiting/wait-context.js'
 import { explainFullStore } from '../errors.js'
 import type { InsertTarget } from '../store/marker-lease.js'
 import { BoundedProducer } from './bounded-producer.js'
@@ -66,6 +66,9 @@ export class Producer {
     const info = {
       label: `the enqueue request to the queue '${keys.name}'`,
       getObstacle: () => (waitsForRoom && this.isFull ? 'the queue is full' : undefined),
+      // Ending a call whose request is in flight would leave its outcome unknown.
+      confirm: (waiting: WaitContext) =>
+        this.#refusedWaits.has(waiting) || bounded?.shared.keepsWaiting(waiting) === true,
     }
     // Before a pending change has freed its id, an item would be dropped as a duplicate.
     const names = items.flatMap(({ id }) => (id === undefined ? [] : keys.in('at', id)))
@@ -73,31 +76,33 @@ export class Producer {
       const enqueue = () => this.enqueueWithin(items, waiting, waitsForRoom)
       return withBusyLocks(waiting, names, () => (turn ? turn.then(enqueue) : enqueue()))
     }
-    let options = { signal, timeoutMs }
-    if (waitMs !== undefined) {
-      // Ending a call whose request is in flight would leave its outcome unknown.
-      const confirm = (waiting: WaitContext) =>
-        this.#refusedWaits.has(waiting) || bounded?.shared.keepsWaiting(waiting) === true
-      options = withBlockLimit(options, { waitMs, confirm })
-    }
-    if (waitsForRoom && bounded !== undefined)
-      return waitMs === undefined
-        ? runOperation(client, info, options, send)
-        : runRequests(client, info, options, send, this.#buffer?.timeoutMs)
-    return this.runCall({ method: 'enqueue', items }, info, options, send)
+    const options = { signal, timeoutMs }
+    if (waitsForRoom && bounded !== undefined && waitMs === undefined)
+      return runWait(client, info, limitCall(client, options, Number.POSITIVE_INFINITY), send)
+    const limits = this.limit(options, waitMs)
+    if (waitsForRoom && bounded !== undefined) return runWait(client, info, limits, send)
+    return this.runCall({ method: 'enqueue', items }, info, limits, send)
+  }
+
+  /** Returns the limits of a call. While it may wait for room, `timeoutMs` measures only silence. */
+  limit(options: WaitOptions, waitMs?: number): Limits {
+    const limits = limitCall(this.#target.client, options, this.#buffer?.timeoutMs)
+    if (waitMs === undefined) return limits
+    const { signal, timeoutMs, silenceMs } = limits
+    return { signal, blockedMs: waitMs, silenceMs: timeoutMs ?? silenceMs }
   }
 
   /** Runs a call within its time limit. `send` must await `turn` before it sends. */
   runCall<T>(
     data: Addition,
-    info: OperationInfo,
-    options: WaitOptions,
+    info: WaitSubject,
+    limits: Limits,
     send: (waiting: WaitContext, turn?: Promise<void>) => Promise<T>,
   ): Promise<T> {
     const { client, keys } = this.#target
-    if (this.#buffer === undefined) return runRequests(client, info, options, send)
+    if (this.#buffer === undefined) return runWait(client, info, limits, send)
     const bytes = data.items.reduce((sum, { record }) => sum + record.bytes + ITEM_BYTES, 0)
-    return this.#buffer.run({ ...info, bytes, line: keys.name, data, countRound }, options, send)
+    return this.#buffer.run({ ...info, bytes, line: keys.name, data, countRound }, limits, send)
   }
 
   /** Like {@link enqueue}, as part of an operation that has its own time limit. */

@@ -7,7 +7,7 @@
 
 import type { Keyspace, Lease } from '../../../client/index.js'
 import { ClientMap } from '../../../client/internal.js'
-import { noteResponse } from '../../core/waiting/run-requests.js'
+import { noteResponse } from '../../core/waiting/responses.js'
 import type { QueueKeys } from '../store/keys.js'
 import type { InsertTarget } from '../store/marker-lease.js'
 

@@ -2,12 +2,11 @@
 
 import { ConclaveError, type Keyspace, type RequestOptions } from '../../../client/index.js'
 import { messageOf } from '../../../client/internal.js'
-import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
-import { retryUntilSettled } from '../../core/retry/retry-until-settled.js'
+import { commit, commitUntil } from '../../core/commits/commit.js'
+import { hasCode } from '../../core/errors.js'
 import type { Session } from '../../core/session/session.js'
-import { noteResponse } from '../../core/waiting/run-requests.js'
+import { noteResponse } from '../../core/waiting/responses.js'
 import type { WaitContext } from '../../core/waiting/wait-context.js'
-import { retryWhileWaiting } from '../../core/waiting/wait-for-change.js'
 
 /**
  * Result of the transaction:
@@ -26,30 +25,24 @@ export type GuardedOutcome = 'done' | 'rejected' | 'perhaps' | 'given-up'
  *
  * @param shouldStop called after each failure; returns true to give up, which it must do
  *   eventually.
- * @param commit sends one request; returns whether the condition held.
+ * @param holds sends one request; returns whether the condition held.
  */
 export async function commitGuarded(
   client: Keyspace,
   shouldStop: () => boolean,
-  commit: () => Promise<boolean>,
+  holds: () => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<GuardedOutcome> {
-  let inDoubt = false
-  const commitOnce = async (): Promise<GuardedOutcome> => {
-    try {
-      if (await commit()) return 'done'
-      return inDoubt ? 'perhaps' : 'rejected'
-    } catch (error) {
-      inDoubt ||= isOutcomeUnknown(error)
-      throw error
-    }
+  const send = async (isInDoubt: boolean) => {
+    if (await holds()) return 'done'
+    return isInDoubt ? 'perhaps' : 'rejected'
   }
-  return (await retryUntilSettled(client, shouldStop, commitOnce, signal)) ?? 'given-up'
+  return (await commitUntil(client, shouldStop, send, signal)) ?? 'given-up'
 }
 
 /** Retries a request that is safe to repeat. @throws the error that ended the wait, if it ends. */
 export async function retryRequest<T>(waiting: WaitContext, send: () => Promise<T>): Promise<T> {
-  const response = await retryWhileWaiting(waiting, send)
+  const response = await commit(waiting, send)
   noteResponse(waiting.client)
   return response
 }

@@ -1,6 +1,6 @@
 /** The option `keep`: how many finished items and dead letters stay, and for how long. */
 
-import { checkInteger, checkObject, checkOptionNames } from '../../../client/internal.js'
+import { checkInteger, checkObject, checkOptions } from '../../../client/internal.js'
 
 /** Bounds on finished items or on dead letters. The oldest are deleted while a consumer runs. */
 export interface KeepRule {
@@ -33,12 +33,12 @@ export const KEPT_COUNT_MAX = 100_000
 /** @throws {ConclaveError} `invalid-argument`. */
 export function checkKeep(keep: KeepOptions): void {
   checkObject(keep, 'keep', '{ done: { count: 1000 } }')
-  checkOptionNames(keep, { done: true, dead: true })
+  checkOptions(keep, { done: true, dead: true })
   for (const kind of ['done', 'dead'] as const) {
     const rule = keep[kind]
     if (rule === undefined) continue
     checkObject(rule, `keep.${kind}`, '{ count: 1000, ageMs: 3_600_000 }')
-    checkOptionNames(rule, { count: true, ageMs: true })
+    checkOptions(rule, { count: true, ageMs: true })
     if (rule.count !== undefined) checkInteger(rule.count, `keep.${kind}.count`, 0, KEPT_COUNT_MAX)
     if (rule.ageMs !== undefined) checkInteger(rule.ageMs, `keep.${kind}.ageMs`, 1)
   }

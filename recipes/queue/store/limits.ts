@@ -4,8 +4,9 @@ import type { KeyValue } from '../../../client/index.js'
 import {
   checkInteger,
   checkObject,
-  checkOptionNames,
-  type Known,
+  checkOptions,
+  integerFrom,
+  type OptionTable,
 } from '../../../client/internal.js'
 import { DELAY_MS_MAX } from './delays.js'
 import { parseRecord } from './records.js'
@@ -41,18 +42,20 @@ export interface QueueLimits {
   readonly rate?: { readonly limit: number; readonly intervalMs: number } | undefined
 }
 
-const NAMES: Known<keyof QueueLimits> = { concurrency: true, groupConcurrency: true, rate: true }
+const OPTIONS: OptionTable<QueueLimits> = {
+  concurrency: integerFrom(1),
+  groupConcurrency: integerFrom(1, 1_000),
+  rate: true,
+}
 
 /** Checks limits, and returns a copy with its fields in a fixed order. @throws {ConclaveError} */
 export function checkLimits(limits: QueueLimits): QueueLimits {
   checkObject(limits, 'limits', '{ concurrency: 10 }')
-  checkOptionNames(limits, NAMES)
+  checkOptions(limits, OPTIONS)
   const { concurrency, groupConcurrency, rate } = limits
-  if (concurrency !== undefined) checkInteger(concurrency, 'concurrency', 1)
-  if (groupConcurrency !== undefined) checkInteger(groupConcurrency, 'groupConcurrency', 1, 1_000)
   if (rate !== undefined) {
     checkObject(rate, 'rate', '{ limit: 10, intervalMs: 1000 }')
-    checkOptionNames(rate, { limit: true, intervalMs: true })
+    checkOptions(rate, { limit: true, intervalMs: true })
     checkInteger(rate.limit, 'rate.limit', 1)
     checkInteger(rate.intervalMs, 'rate.intervalMs', 1, DELAY_MS_MAX)
   }

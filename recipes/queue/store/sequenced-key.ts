@@ -7,8 +7,8 @@
 
 import { type Compare, compare, type Op, op, type TxnResult } from '../../../client/index.js'
 import { sleep } from '../../../client/internal.js'
+import { commit } from '../../core/commits/commit.js'
 import { hasCode, isOutcomeUnknown } from '../../core/errors.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
 import { limitToSession } from './guarded.js'
 import { encodeRecord } from './records.js'
@@ -72,7 +72,7 @@ export class SequencedKey {
         this.isInDoubt ||= isOutcomeUnknown(error) && !isFull
         if (!isFull) throw error
         // The write that fills the database is applied, and still fails.
-        const found = await retryUntilAborted(client, signal, () => client.kv.get(key))
+        const found = await commit({ client, signal }, () => client.kv.get(key))
         if (found?.text() !== text) throw error
         this.isInDoubt = true
         return {
@@ -96,7 +96,7 @@ export class SequencedKey {
     const [{ client }, signal] = [this.#session, this.#signal]
     for (;;) {
       try {
-        return await retryUntilAborted(client, signal, send)
+        return await commit({ client, signal }, send)
       } catch (error) {
         const isFinal = signal.aborted || client.closed || hasCode(error, 'lease-not-found')
         if (!this.isInDoubt || isFinal) throw error

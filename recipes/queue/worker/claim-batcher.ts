@@ -8,9 +8,9 @@
 
 import { op } from '../../../client/index.js'
 import { runInCleanContext, sleep } from '../../../client/internal.js'
+import { commit } from '../../core/commits/commit.js'
 import { hasCode } from '../../core/errors.js'
 import { onAbort } from '../../core/retry/abort.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { onEnqueue } from '../producer/revision-floor.js'
 import { planAttempt } from '../store/attempts.js'
 import { type GuardedOutcome, isTooLarge, limitToSession } from '../store/guarded.js'
@@ -259,7 +259,7 @@ export class ClaimBatcher<T> implements Settler {
     const txn = session.client
       .txn()
       .then(...checks.map((conditions) => op.txn({ compare: conditions })))
-    const { responses } = await retryUntilAborted(session.client, signal, () =>
+    const { responses } = await commit({ client: session.client, signal }, () =>
       txn.commit(limitToSession(session)),
     )
     signal.throwIfAborted()

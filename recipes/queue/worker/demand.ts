@@ -1,8 +1,9 @@
 /** Who in one `Queue` object wants items: calls to `claim`, which come first, and consumers. */
 
 import type { Keyspace } from '../../../client/index.js'
+import type { Limits } from '../../core/waiting/limits.js'
 import { RequestQueue } from '../../core/waiting/request-queue.js'
-import type { WaitOptions } from '../../core/waiting/wait-context.js'
+import type { WaitSubject } from '../../core/waiting/wait-context.js'
 import type { DeadLetter } from '../manage/dead-letters.js'
 import type { ClaimMode } from '../store/records.js'
 import type { QueueItem } from './item.js'
@@ -50,14 +51,14 @@ export class Demand<T> {
   readonly #requests: RequestQueue<number, QueueItem<T>[]>
   #requestedCount = 0
 
-  constructor(client: Keyspace, name: string, getObstacle: () => string | undefined) {
+  constructor(client: Keyspace, name: string, subject: Omit<WaitSubject, 'label'>) {
     const label = `an item from the queue '${name}'`
-    this.#requests = new RequestQueue(client, `The queue '${name}'`, { label, getObstacle })
+    this.#requests = new RequestQueue(client, `The queue '${name}'`, { label, ...subject })
   }
 
   /** Waits for up to `max` items. */
-  async request(max: number, options: WaitOptions): Promise<QueueItem<T>[]> {
-    const granted = this.#requests.enqueue(max, options)
+  async request(max: number, limits: Limits): Promise<QueueItem<T>[]> {
+    const granted = this.#requests.enqueue(max, limits)
     this.#requestedCount += max
     try {
       return await granted

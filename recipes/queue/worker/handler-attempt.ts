@@ -6,7 +6,8 @@
 
 import { types } from 'node:util'
 import { type Activity, recipeTelemetry } from '../../../client/internal.js'
-import { Callback, type CallbackOwner, type Outcome } from '../../core/callbacks/callback.js'
+import { Callback, type Outcome } from '../../core/callbacks/callback.js'
+import type { Scope } from '../../core/scope/scope.js'
 import { createStopError } from '../errors.js'
 import { measureWaitMs } from '../manage/queue-telemetry.js'
 import type { Delivery } from './demand.js'
@@ -28,7 +29,7 @@ export class HandlerAttempt<T> {
   #isDecoding = false
   #end: ((outcome: Outcome) => void) | undefined
 
-  constructor(delivery: Delivery<T>, owner: CallbackOwner | undefined, timeoutMs: number) {
+  constructor(delivery: Delivery<T>, scope: Scope, timeoutMs: number) {
     const { item, claim } = delivery
     const { session, key, keys } = claim.membership
     this.#activity = recipeTelemetry.observer?.start(session.client.clock, {
@@ -43,8 +44,7 @@ export class HandlerAttempt<T> {
     this.outcome = new Promise((resolve) => {
       this.#end = resolve
     })
-    this.callback = new Callback(session, key, claim.work, {
-      owner,
+    this.callback = new Callback(scope, session, key, claim.work, {
       timeoutMs,
       activity: this.#activity,
       onStop: (cause, error) => {

@@ -27,11 +27,11 @@ import {
   type Txn,
 } from '../../../client/index.js'
 import type { Callback } from '../../core/callbacks/callback.js'
-import type { Hold } from '../../core/callbacks/holds.js'
+import { commit } from '../../core/commits/commit.js'
 import { hasCode, type LossReason, LostError, NotHeldError } from '../../core/errors.js'
 import { type Failure, formatFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
+import type { Hold } from '../../core/scope/running-work.js'
 import type { Work } from '../../core/session/retained-keys.js'
 import { createCancelledError, createStopError } from '../errors.js'
 import { type PlannedAttempt, toReturnedRecord, toUncountedRecord } from '../store/attempts.js'
@@ -94,6 +94,7 @@ const valueReporters = new WeakMap<QueueKeys, FailureReporter>()
 
 /** The claim that one worker has on one item. */
 export class ItemClaim implements Hold {
+  readonly type = 'hold'
   readonly membership: Membership
   readonly id: string
   readonly token: number
@@ -151,6 +152,10 @@ export class ItemClaim implements Hold {
 
   get work(): Work {
     return { kind: 'item', name: this.membership.keys.name, id: this.id }
+  }
+
+  isExempt(): boolean {
+    return this.hasCallback
   }
 
   get hasCallback(): boolean {
@@ -239,7 +244,9 @@ export class ItemClaim implements Hold {
   /** Reads the record again, and aborts the signal if the item was cancelled. Never rejects. */
   async checkCancelled(): Promise<void> {
     const read = () => this.#client.kv.get(this.#stored.key)
-    const kv = await retryUntilAborted(this.#client, this.membership.signal, read).catch(() => null)
+    const kv = await commit({ client: this.#client, signal: this.membership.signal }, read).catch(
+      () => null,
+    )
     // An interrupted handler may still be running, and can read `willRunAgain`.
     if (kv !== null && (this.#state === 'held' || this.isInterrupted)) this.#follow(kv)
   }

@@ -1,18 +1,24 @@
 /** The object that represents a claimed item. */
 
 import type { Compare, Op } from '../../../client/index.js'
-import { checkBoolean, checkList, checkOptionNames, type Known } from '../../../client/internal.js'
+import {
+  type AnyOptionTable,
+  checkBoolean,
+  checkList,
+  checkOptions,
+  type OptionTable,
+} from '../../../client/internal.js'
 import { checkInternalCall } from '../../core/checks/values.js'
 import { rethrowUnlessLost } from '../../core/errors.js'
 import { checkDelay } from '../store/delays.js'
 import { ItemClaim } from './item-claim.js'
 import type { NackOptions, RetryRule } from './retry-rule.js'
 
-const NACK_NAMES: Known<keyof NackOptions> = { delayMs: true, reason: true, retry: true }
+const NACK_OPTIONS: OptionTable<NackOptions> = { delayMs: true, reason: true, retry: checkBoolean }
 
-const RELEASE_NAMES: Known<'delayMs'> = { delayMs: true }
+const RELEASE_OPTIONS: AnyOptionTable = { delayMs: true }
 
-const ACK_NAMES: Known<'also' | 'result'> = { also: true, result: true }
+const ACK_OPTIONS: AnyOptionTable = { also: true, result: true }
 
 /**
  * A claimed item. No other consumer can get it until it is returned or lost.
@@ -111,7 +117,7 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
   async ack(
     options: { readonly also?: readonly Op[] | undefined; readonly result?: unknown } = {},
   ): Promise<void> {
-    checkOptionNames(options, ACK_NAMES)
+    checkOptions(options, ACK_OPTIONS)
     const { also = [] } = options
     checkList(also, 'also', "[op.put('result', 'done')]")
     await this.#claim.ack(options.result, also)
@@ -125,10 +131,9 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
    * @throws {ConclaveError} `invalid-argument`; otherwise same as {@link ack}.
    */
   async nack(options: NackOptions = {}): Promise<boolean> {
-    checkOptionNames(options, NACK_NAMES)
+    checkOptions(options, NACK_OPTIONS)
     const { delayMs, retry, reason = 'The handler returned the item without a reason.' } = options
     if (delayMs !== undefined) checkDelay(delayMs)
-    if (retry !== undefined) checkBoolean(retry, 'retry')
     if (this.held) this.#claim.nacked = { error: reason }
     if (!this.#claim.isInterrupted) return this.#rule.fail(this.#claim, { reason, delayMs, retry })
     await this.#claim.release()
@@ -142,7 +147,7 @@ export class QueueItem<T = unknown> implements AsyncDisposable {
    *   A negative one means now. Default: 0.
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
-    checkOptionNames(options, RELEASE_NAMES)
+    checkOptions(options, RELEASE_OPTIONS)
     const { delayMs = 0 } = options
     checkDelay(delayMs)
     await this.#claim.release(delayMs)

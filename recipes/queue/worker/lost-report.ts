@@ -6,8 +6,8 @@
  */
 
 import { compare, op } from '../../../client/index.js'
+import { commit } from '../../core/commits/commit.js'
 import { CallMerger } from '../../core/merging/call-merger.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import { parseLimits } from '../store/limits.js'
 import { parseWorkerReport } from '../store/messages.js'
 import { encodeRecord, parseItemRecord } from '../store/records.js'
@@ -18,7 +18,7 @@ import type { Membership } from './membership.js'
 const ITEMS_MAX = 10_000
 
 const corrections = new CallMerger<Membership, void>(([membership], client) =>
-  retryUntilAborted(client, membership!.session.renewalEnded, () => recount(membership!)),
+  commit({ client, signal: membership!.session.renewalEnded }, () => recount(membership!)),
 )
 
 /** Call it after the worker has returned an item. Does nothing for a live worker. Never rejects. */

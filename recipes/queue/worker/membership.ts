@@ -10,9 +10,9 @@
 
 import { setMaxListeners } from 'node:events'
 import { type Compare, compare, op, type WatchEvent } from '../../../client/index.js'
+import { commit } from '../../core/commits/commit.js'
 import { isTransient, type LossReason, LostError } from '../../core/errors.js'
 import { keepWatching } from '../../core/retry/read-and-watch.js'
-import { retryUntilAborted } from '../../core/retry/retry-until-settled.js'
 import type { Session } from '../../core/session/session.js'
 import type { Dispatcher } from '../dispatcher/dispatcher.js'
 import { Role } from '../dispatcher/role.js'
@@ -154,7 +154,7 @@ export class Membership {
         .then(...deletions, ...(this.#role?.createResignOps() ?? []))
         .commit(limitToSession(session))
     // After a lost session, the key stays while handlers retain it; see lease-drain.ts.
-    const hasLeft = await retryUntilAborted(client, session.signal, send).then(
+    const hasLeft = await commit({ client, signal: session.signal }, send).then(
       () => true,
       () => false,
     )

@@ -6,11 +6,11 @@ import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { ConclaveError } from '../../../client/index.js'
 import {
   checkFunction,
-  checkOptionNames,
+  checkOptions,
   describeValue,
   invalidArgument,
-  type Known,
   loadHttp,
+  type OptionTable,
 } from '../../../client/internal.js'
 import type { HealthCheck } from '../health.js'
 import { hostPort } from '../instance.js'
@@ -23,7 +23,7 @@ export interface HttpCheckOptions {
   readonly isHealthy?: ((status: number) => boolean) | undefined
 }
 
-const OPTION_NAMES: Known<keyof HttpCheckOptions> = { path: true, isHealthy: true }
+const OPTIONS: OptionTable<HttpCheckOptions> = { path: true, isHealthy: true }
 
 /**
  * Creates a check that succeeds if the instance accepts a TCP connection.
@@ -69,7 +69,7 @@ function createHttpCheck(
   options: HttpCheckOptions,
   tls: { rejectUnauthorized?: false },
 ): HealthCheck {
-  checkOptionNames(options, OPTION_NAMES)
+  checkOptions(options, OPTIONS)
   const { path = '/', isHealthy = (status) => status >= 200 && status < 400 } = options
   if (typeof path !== 'string' || !path.startsWith('/'))
     throw invalidArgument(`path must be a string that starts with '/', not ${describeValue(path)}.`)

@@ -32,8 +32,8 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/locks/lock-protocol.js',
-        find: 'position = await this.#decide())',
-        replace: 'position = { blockers: undefined, revision: 0 })',
+        find: 'const position = await readPosition(attempt, token);',
+        replace: 'const position = { responses: [], revision: 0 };',
       },
     ],
     focus: {
@@ -45,9 +45,13 @@ export const CLIENT_CANARIES: readonly Canary[] = [
   },
   {
     name: 'free-lock-not-checked',
-    description: 'The short path to a mutex grants its key although the queue is not empty.',
+    description: 'A join grants its key although the queue is not empty.',
     patches: [
-      { file: 'recipes/locks/free-lock.js', find: 'kvs.length === 0', replace: 'kvs.length >= 0' },
+      {
+        file: 'recipes/locks/lock-protocol.js',
+        find: 'responses: reads,',
+        replace: 'responses: [],',
+      },
     ],
     focus: { safetyMs: 10_000, faults: {}, weights: { mutex: 10, registers: 1 } },
     seedsMax: 10,
@@ -81,8 +85,8 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/locks/lock-protocol.js',
-        find: 'await this.#takeOver(existing)',
-        replace: 'undefined',
+        find: 'own.takeOver(accepts, waiting.signal)',
+        replace: 'own.refresh().then((kvs) => kvs.length > 0)',
       },
     ],
     focus: RESUMING,
@@ -94,7 +98,7 @@ export const CLIENT_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/locks/left-keys.js',
-        find: 'await deleteLockKey(localLock, createRevision);',
+        find: 'await localLock.delete(localLock.toOwnKey(createRevision));',
         replace: '',
       },
     ],

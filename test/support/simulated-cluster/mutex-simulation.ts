@@ -8,23 +8,12 @@ export interface Contestant extends SessionHolder {
   readonly mutex: Mutex
 }
 
-/** A call with a signal never takes the short path. */
-class MutexWithSignal extends Mutex {
-  override acquire(options = {}) {
-    return super.acquire({ signal: new AbortController().signal, ...options })
-  }
-}
-
 /** A simulated cluster whose processes compete for the mutex `m`. */
 export class MutexSimulation extends SessionSimulation {
-  /** Whether the mutexes of new processes may take the short path. */
-  usesShortPath = true
-
   /** Creates a process that uses the mutex. */
   async createContestant(owner: string, options: MutexOptions = {}): Promise<Contestant> {
     const holder = await this.createHolder(owner)
-    const Kind = this.usesShortPath ? Mutex : MutexWithSignal
-    return { ...holder, mutex: new Kind(holder.session, 'm', options) }
+    return { ...holder, mutex: new Mutex(holder.session, 'm', options) }
   }
 
   /** Creates processes whose sessions have the owners `w0`, `w1`, …. */

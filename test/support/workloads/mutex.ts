@@ -61,7 +61,6 @@ class Mutexes implements Workload {
     const mutex = new Mutex(session, name)
     const asked = recorder.nextMoment()
     const timeoutMs = this.#random.between(100, WAIT_MS_MAX)
-    // Only a call without a signal takes the short path to a free lock.
     const options = timeoutMs % 2 === 0 ? { timeoutMs } : { signal, timeoutMs }
     const lock = this.#random.chance(0.2)
       ? await mutex.tryAcquire(options)

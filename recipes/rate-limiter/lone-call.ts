@@ -1,6 +1,6 @@
 /** Tells a single call from a burst, whose calls may share a transaction. */
 
-import type { Keyspace } from '../../../client/index.js'
+import type { Keyspace } from '../../client/index.js'
 
 const bursts = new WeakMap<Keyspace, { size: number; pendingCount: number }>()
 

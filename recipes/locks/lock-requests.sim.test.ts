@@ -1,15 +1,13 @@
-/** The short path to a free mutex: what it costs if the lock is busy, and how its waits end. */
+/** The requests that a mutex costs, the order of its calls, and how their waits end. */
 
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { silentLog } from '../../client/host/log.js'
-import { encodeBytes } from '../../client/wire/codec.js'
-import { TxnRequest } from '../../client/wire/generated/rpc.js'
+import type { TxnRequest } from '../../client/wire/generated/rpc.js'
 import {
   type Contestant,
   MutexSimulation,
 } from '../../test/support/simulated-cluster/mutex-simulation.js'
 import { MultiLock, Mutex, Session, SessionSource } from '../index.js'
-import { LockAttempt } from './lock-protocol.js'
 
 let sim: MutexSimulation
 let a: Contestant
@@ -27,8 +25,7 @@ afterEach(() => {
 const isJoin = (request: object) => (request as TxnRequest).success.some((one) => one.requestPut)
 
 /** Holds back the next join. Returns a function that sends it. */
-const holdShortRequest = ({ worker }: Contestant) =>
-  sim.settle(worker.injectFault('Txn', 'held', isJoin))
+const holdJoin = ({ worker }: Contestant) => sim.settle(worker.injectFault('Txn', 'held', isJoin))
 
 /** Returns the number of transactions that a process sends for these calls. */
 async function countTxns({ worker }: Contestant, run: () => Promise<unknown>): Promise<number> {
@@ -39,21 +36,8 @@ async function countTxns({ worker }: Contestant, run: () => Promise<unknown>): P
 
 const use = ({ session }: Contestant, name: string) => new Mutex(session, name).using(() => {})
 
-test('a free lock takes two requests, and does without the usual path', async () => {
-  const run = jest.spyOn(LockAttempt.prototype, 'run')
+test('a free lock takes two requests', async () => {
   expect(await countTxns(a, () => use(a, 'm'))).toBe(2)
-  expect(run).not.toHaveBeenCalled()
-})
-
-test('both paths send the same join', async () => {
-  const joins: Uint8Array[] = []
-  void a.worker.injectFault('Txn', 'held', (request) => {
-    if (isJoin(request)) joins.push(encodeBytes(TxnRequest, request))
-    return false
-  })
-  for (const signal of [undefined, new AbortController().signal])
-    await sim.settle(a.mutex.using(() => {}, { signal }))
-  expect(joins).toEqual([joins[0], joins[0]])
 })
 
 test('a burst of calls still shares its transactions', async () => {
@@ -137,10 +121,10 @@ describe('a busy lock', () => {
     expect(await sim.keys()).toHaveLength(1)
   })
 
-  test('counts the time of a slow short request towards waitMs', async () => {
+  test('counts the time of a slow join towards waitMs', async () => {
     const startMs = sim.now
     const failing = a.mutex.acquire({ waitMs: 3_000 }).catch((error) => error)
-    const send = await holdShortRequest(a)
+    const send = await holdJoin(a)
     await sim.run(1_500)
     await send()
     expect(await sim.settle(failing)).toMatchObject({ code: 'busy' })
@@ -168,7 +152,7 @@ describe('a busy lock', () => {
     const served: number[] = []
     const call = (n: number) => a.mutex.using(() => served.push(n))
     const calls = [call(1)]
-    const send = await holdShortRequest(a)
+    const send = await holdJoin(a)
     calls.push(call(2), call(3))
     await send()
     await sim.waitForQueueLength(b.mutex, 2)
@@ -186,7 +170,7 @@ describe('while its request is on the way', () => {
     const controller = new AbortController()
     const signal = code === 'cancelled' ? controller.signal : undefined
     const failing = a.mutex.acquire({ waitMs, signal }).catch((error) => error)
-    const send = await holdShortRequest(a)
+    const send = await holdJoin(a)
     if (code === 'cancelled') controller.abort()
     expect(await sim.settle(failing)).toMatchObject({ code })
     await send()
@@ -199,14 +183,14 @@ describe('while its request is on the way', () => {
     const source = new SessionSource(a.worker.client)
     const first = await sim.settle(source.get())
     const acquiring = new Mutex(source, 'm').acquire()
-    await holdShortRequest(a)
+    await holdJoin(a)
     await sim.settle(first.close())
     expect((await sim.settle(acquiring)).key).toBe(source.current!.keyUnder('m'))
   })
 
   test('a process that blocks its event loop does not get a key that was withdrawn', async () => {
     const acquiring = a.mutex.acquire()
-    await (await holdShortRequest(a))()
+    await (await holdJoin(a))()
     a.worker.clock.block()
     await sim.run(100)
     const other = await sim.acquire(b.mutex, { waitMs: 30_000 })

@@ -1,7 +1,7 @@
 /** The reasons why background work of a coordinator is not being done, for as long as they last. */
 
-import type { Clock } from '../../client/index.js'
-import { type Failure, recordFailure } from './failure-record.js'
+import type { Clock } from '../../../client/index.js'
+import { type Failure, recordFailure } from '../failure-record.js'
 
 /**
  * | kind | the work |

@@ -1,6 +1,6 @@
 /** Declares the methods of a recipe whose calls `close()` waits for. */
 
-import type { PendingWork } from './pending-work.js'
+import type { RunningWork } from './running-work.js'
 
 type AsyncMethod = (...args: never[]) => Promise<unknown>
 type AsyncMethodName<T> = { [K in keyof T]: T[K] extends AsyncMethod ? K : never }[keyof T]
@@ -11,7 +11,7 @@ type AsyncMethodName<T> = { [K in keyof T]: T[K] extends AsyncMethod ? K : never
  */
 export function trackMethods<T>(
   prototype: T,
-  getWork: (recipe: T) => PendingWork,
+  getWork: (recipe: T) => RunningWork,
   names: readonly AsyncMethodName<T>[],
 ): void {
   for (const name of names) {
