@@ -129,7 +129,10 @@ export abstract class LastValidValue<T> implements AsyncDisposable {
     this.#read = read
     this.#lastValid = fallback
     const hasListener = () => this.#events.has('stale') || this.#events.has('error')
-    this.#failureReporter = createFailureReporter(client, label, hasListener)
+    const isClosed = () => this.#isClosed
+    this.#failureReporter = this.scope.createReporter('config', label, isClosed, {
+      onFailure: hasListener,
+    })
     this.#invalidValueReporter = createFailureReporter(client, label, () =>
       this.#events.has('invalid'),
     )

@@ -6,7 +6,7 @@ import { listSeeds } from '../../test/support/depth.js'
 import { SeededRandom } from '../../test/support/random.js'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
 import { readFindingLines } from '../../test/support/simulated-cluster/findings.js'
-import { Inspector } from '../index.js'
+import { type Coordinator, Inspector } from '../index.js'
 
 let sim: CoordinatorSimulation
 let operator: Client
@@ -157,13 +157,18 @@ test('a subscriber shows while it hangs, and after it has missed messages', asyn
   expect(await doctor()).toEqual([expect.stringMatching(/has missed messages/)])
 })
 
-test('a consumer shows while the cluster refuses it', async () => {
+test.each<[string, string, (app: Coordinator) => unknown, RegExp]>([
+  ['a consumer', 'Txn', (app) => app.queue('a').consume(() => {}), /cannot consume.*queues.a/],
+  ['a candidate', 'Txn', (app) => app.lead('a', () => {}), /^orders.a: /],
+  ['a configuration', 'Range', (app) => app.config('a', { default: 1 }), /configuration not in use.*orders.a/],
+])('%s shows while the cluster refuses it', async (_, method, start, finding) => {
   const { app, worker } = sim.createInstance('a')
-  const refuse = (): unknown => worker.injectFault('Txn', 'refused').then(refuse)
-  refuse()
-  app.queue('mails').consume(() => {})
+  const refuse = (): unknown => worker.injectFault(method, 'refused').then(refuse)
+  // Each refuses one request at a time.
+  for (const _ of [1, 2, 3]) refuse()
+  start(app)
   await sim.run(10_000)
-  expect(await doctor()).toEqual([expect.stringMatching(/^orders: cannot consume.*queues.mails/)])
+  expect(await doctor()).toEqual([expect.stringMatching(finding)])
   worker.clearFaults()
   await sim.run(40_000)
   expect(await doctor()).toEqual([])
