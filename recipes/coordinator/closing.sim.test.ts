@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { CoordinatorSimulation } from '../../test/support/simulated-cluster/coordinator-simulation.js'
 import { waitForAbort } from '../core/retry/abort.js'
-import { type Coordinator, Queue } from '../index.js'
+import { Coordinator, Queue } from '../index.js'
 
 let sim: CoordinatorSimulation
 
@@ -52,6 +52,17 @@ describe.each<[string, Start]>([
     await sim.run(20_000)
     expect(await sim.time(app.close())).toBeLessThan(1_000)
   })
+})
+
+test('close() does not wait for the leader of another coordinator on its client', async () => {
+  const { app, worker, sleep } = sim.createInstance('a')
+  const other = new Coordinator({ service: 'billing', instance: 'a', client: worker.client })
+  const selector = app.lead('x', () => sleep(15_000))
+  await sim.until('the leader', () => selector.leads)
+  const closed = app.close()
+  await sim.run(1_000)
+  expect(await sim.time(other.close())).toBeLessThan(1_000)
+  await sim.settle(closed)
 })
 
 test('close() gives a leader that has taken its signal only its stopTimeoutMs', async () => {

@@ -111,7 +111,7 @@ export class LockHandle implements AsyncDisposable {
     this.#ownership.work = work
   }
 
-  /** @internal Returns the runner for a callback under this lock. */
+  /** @internal Returns the runner for a callback under this lock. With a scope, call its `end()` afterwards. */
   retain(terms: RetainTerms = {}): Callback {
     const { session, key, work, activity } = this.#ownership
     const all = { recipes: [this], activity, ...terms }

@@ -13,9 +13,9 @@ import type { Work } from '../session/retained-keys.js'
 import { CHECK_INTERVAL_MS, CLOSE_TIMEOUT_MS, waitAtMost } from '../waiting/time-limit.js'
 import { callListener } from './callers.js'
 
-/** A call of a recipe, a call of one of its listeners, or a request to another service. */
+/** A call of a recipe, a call of one of its listeners, a request to another service, or a leader's resignation. */
 export interface Call {
-  readonly type: 'call' | 'listener' | 'fetch'
+  readonly type: 'call' | 'listener' | 'fetch' | 'resignation'
   /** The full name of the recipe, or the name of the service. */
   readonly name: string
   /** Whether it now waits for other processes. */
@@ -47,6 +47,8 @@ export type Task = Call | Hold | RunningCallback
 /** The tasks of one type. */
 export type TaskOf<Type extends Task['type']> = Task & { readonly type: Type }
 
+/** Has {@link waitForTasks} not wait for tasks that start later. */
+export const ONE_ROUND = 1
 const ROUNDS_MAX = 10
 /** How long an acquisition counts for a client that has no time limit, in milliseconds. */
 const ACQUISITION_MS = 5_000
@@ -156,6 +158,11 @@ export class RunningWork {
     return endWith(call, this.add({ type: 'call', name: this.name, isExempt }))
   }
 
+  /** Tracks a leader that stops for its coordinator. No other coordinator waits for it. */
+  trackResignation(closed: Promise<unknown>): Promise<unknown> {
+    return endWith(closed, this.add({ type: 'resignation', name: this.name }))
+  }
+
   /** Calls a listener, and tracks the promise that it returns. */
   runListener(listener: () => unknown): Promise<unknown> | undefined {
     const running = callListener(listener)
@@ -209,7 +216,6 @@ function endWith<T>(promise: Promise<T>, entry: Entry): Promise<T> {
 /**
  * Waits for the listed tasks, and for those that they start. Never rejects.
  *
- * @param roundsMax with 1, it does not wait for later tasks.
  * @returns the tasks that were running when `shouldStop` returned true.
  */
 export async function waitForTasks<T extends Task>(
