@@ -175,6 +175,7 @@ const WRONG_ARGUMENTS: Readonly<Record<string, readonly Wrong[]>> = {
   'cache.getAll': [[/^The range/, (x) => cache.getAll(x)]],
   'cache.entries': [[/^The range/, (x) => cache.entries(x)]],
   'cache.waitFor': [[/^The revision/, (x) => cache.waitFor(x)]],
+  'cache.reopenAfterFailures': [[/^The delayMaxMs/, (x) => cache.reopenAfterFailures(x)]],
   'cache.on': [[/^The listener/, (x) => cache.on('change', x)]],
   'cache.off': [[/^The listener/, (x) => cache.off('change', x)]],
   'watcher.on': [[/^The listener/, (x) => watcher.on('put', x)]],
