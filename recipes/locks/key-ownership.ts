@@ -110,7 +110,7 @@ export class KeyOwnership implements Hold {
   }
 
   /**
-   * Has a coordinator's `close()` wait until the key is released or lost.
+   * @internal Has a coordinator's `close()` wait until the key is released or lost.
    *
    * @throws {ConclaveError} `closed` if it comes too late for that. It is then released.
    */

@@ -9,7 +9,7 @@ import { Scope } from '../core/scope/scope.js'
 import type { Work } from '../core/session/retained-keys.js'
 import { KeyOwnership } from './key-ownership.js'
 
-/** @internal How a callback runs under a lock. Without a scope, no `close()` waits for it. */
+/** How a callback runs under a lock. Without a scope, no `close()` waits for it. */
 export interface RetainTerms extends CallbackTerms {
   readonly scope?: Scope
 }

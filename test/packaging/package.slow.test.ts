@@ -214,7 +214,7 @@ describe('a program', () => {
   test('sees the names of functions and classes in stack traces', async () => {
     const code = `import { Mutex } from 'conclave/recipes'\nnew Mutex()`
     const { stderr } = await runNode(['--input-type=module', '-e', code], at)
-    expect(stderr).toMatch(/at checkSessionBase \(.*\n.*at chooseSessions [\s\S]*at new Mutex /)
+    expect(stderr).toMatch(/at chooseSessions \(.*\n.*at SessionScope\.on [\s\S]*at new Mutex /)
   })
 
   test('can run the command, which reads YAML and starts itself for a Procfile', async () => {
