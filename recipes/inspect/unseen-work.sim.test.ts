@@ -158,13 +158,18 @@ test('a subscriber shows while it hangs, and after it has missed messages', asyn
 })
 
 test.each<[string, string, (app: Coordinator) => unknown, RegExp]>([
-  ['a consumer', 'Txn', (app) => app.queue('a').consume(() => {}), /cannot consume.*queues.a/],
+  [
+    'a consumer',
+    'Txn',
+    (app) => app.queue('a').consume(() => {}),
+    /^orders: cannot consume.*queues.a/,
+  ],
   ['a candidate', 'Txn', (app) => app.lead('a', () => {}), /^orders.a: /],
   [
     'a configuration',
     'Range',
     (app) => app.config('a', { default: 1 }),
-    /configuration not in use.*orders.a/,
+    /^orders: configuration not in use.*orders.a/,
   ],
 ])('%s shows while the cluster refuses it', async (_, method, start, finding) => {
   const { app, worker } = sim.createInstance('a')
