@@ -1,7 +1,7 @@
 /** Mutual exclusion between callers in this process that need the same key on the same session. */
 
 import { ConclaveError, type KeyValue } from '../../../client/index.js'
-import type { WaitingKey } from '../../../client/internal.js'
+import { LinkedList, type WaitingKey } from '../../../client/internal.js'
 import type { WaitContext } from '../waiting/wait-context.js'
 import { type KeyTraits, OwnKey, readKey } from './own-key.js'
 import type { SessionLease } from './session-lease.js'
@@ -53,7 +53,8 @@ export class LocalLock {
   isLocked = false
   /** The locks of the session. This one leaves when it is no longer used. */
   readonly #all: Map<string, LocalLock>
-  #line: Set<QueuedCaller> | undefined
+  #line: LinkedList<QueuedCaller> | undefined
+  #lineLength = 0
   /** Those in line that accept an {@link Answer}. */
   #askers: Set<QueuedCaller> | undefined
   /** Whether the cluster has confirmed that the key is held or contended. No grant depends on it. */
@@ -87,8 +88,7 @@ export class LocalLock {
       waiting?.throwIfEnded()
       const answer = this.#answer(terms)
       if (answer !== undefined) return resolve(answer)
-      this.#line ??= new Set()
-      if (this.#line.size >= QUEUED_CALLERS_MAX)
+      if (this.#lineLength >= QUEUED_CALLERS_MAX)
         throw new ConclaveError(
           'too-many-requests',
           `More than ${QUEUED_CALLERS_MAX} callers in this process are waiting for the key ${this.key}.`,
@@ -97,13 +97,16 @@ export class LocalLock {
       const caller: QueuedCaller = {
         ...terms,
         finish: (answer) => {
-          this.#line!.delete(caller)
+          link.remove()
+          this.#lineLength--
           this.#askers?.delete(caller)
           removeListener?.()
           resolve(answer)
         },
       }
-      this.#line.add(caller)
+      this.#line ??= new LinkedList()
+      const link = this.#line.add(caller)
+      this.#lineLength++
       this.#askers ??= new Set()
       if (terms.isTry || terms.shareAs !== undefined) this.#askers.add(caller)
       const removeListener = waiting?.onEnd((error) => {
@@ -174,7 +177,7 @@ export class LocalLock {
     this.waitingKey = undefined
     this.#isBusy = false
     this.#held = undefined
-    const next = this.#line?.values().next().value
+    const next = this.#line?.first
     this.isLocked = next !== undefined
     if (next !== undefined) next.finish()
     else if (!this.#strayKeys?.isActive) this.#all.delete(this.key)
