@@ -24,6 +24,13 @@ const TEXTS: Record<Problem['kind'], readonly [Finding['severity'], string, stri
     'cannot campaign',
     'Fix the cause. If a callback does not stop, restart its instance.',
   ],
+  shard: ['error', 'failing', "Read the stack in 'conclave shards <set>', and fix the cause."],
+  handover: [
+    'error',
+    'does not stop',
+    'Restart its instance, and make the callback obey its signal.',
+  ],
+  shards: ['error', 'cannot take shards', REFUSED],
   jobs: ['error', 'cannot run its jobs', REFUSED],
   consumer: ['error', 'cannot consume', REFUSED],
   registration: ['error', 'cannot register', REFUSED],

@@ -5,6 +5,7 @@
  *     <prefix>/locks/<scope>/<name>/…           mutex
  *     <prefix>/locks/<scope>/<name>,@rw/…       read-write lock
  *     <prefix>/leaders/<scope>/<name>/…         election
+ *     <prefix>/shards/<service>/<name>/…        set of shards; see shards/keys.ts
  *     <prefix>/cron/<scope>/…                   cron group
  *     <prefix>/queues/<name>/…                  queue
  *     <prefix>/semaphores/<scope>/<name>/…      semaphore
@@ -41,6 +42,7 @@ export class CoordinatorKeys {
   readonly services: string
   readonly locks: string
   readonly leaders: string
+  readonly shards: string
   readonly cron: string
   readonly queues: string
   readonly semaphores: string
@@ -53,6 +55,7 @@ export class CoordinatorKeys {
     this.services = `${prefix}/services`
     this.locks = `${prefix}/locks`
     this.leaders = `${prefix}/leaders`
+    this.shards = `${prefix}/shards`
     this.cron = `${prefix}/cron`
     this.queues = `${prefix}/queues`
     this.semaphores = `${prefix}/semaphores`

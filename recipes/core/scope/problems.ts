@@ -8,6 +8,9 @@ import { type Failure, recordFailure } from '../failure-record.js'
  * | --- | --- |
  * | `leader` | a leader's callback throws |
  * | `election` | a candidate is refused, or its last callback does not stop |
+ * | `shard` | a shard's callback throws |
+ * | `handover` | a shard's callback does not stop, so the shard cannot move or start again |
+ * | `shards` | the cluster refuses to let an instance take shards |
  * | `jobs`, `consumer`, `registration` | the cluster refuses it |
  * | `health`, `starting` | a registration fails its health check, or has never passed it |
  * | `config` | the stored value is invalid, or the cluster refuses to read it |
@@ -15,6 +18,7 @@ import { type Failure, recordFailure } from '../failure-record.js'
  */
 export const PROBLEM_KINDS = [
   ...(['leader', 'election', 'jobs', 'consumer'] as const),
+  ...(['shard', 'handover', 'shards'] as const),
   ...(['registration', 'health', 'starting', 'config', 'subscription'] as const),
 ]
 
