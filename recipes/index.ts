@@ -209,6 +209,9 @@ export { Registration } from './registry/registration.js'
 export { Registry, type RegistryOptions } from './registry/registry.js'
 export { Service } from './registry/service.js'
 export type { ServiceEvents, ServiceOptions } from './registry/service-options.js'
+export type { ShardInfo } from './shards/shard-store.js'
+export type { ShardTerm, ShardWork } from './shards/shard-term.js'
+export { Shards } from './shards/shards.js'
 export {
   ConflictError,
   type Isolation,

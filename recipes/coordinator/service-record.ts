@@ -17,7 +17,7 @@ import type { KeyValue } from '../../client/index.js'
 export interface InstanceRecord {
   /** Empty if it was not given. */
   readonly version: string
-  /** Those of `cron`, `leaders` and `queues` that it has used. */
+  /** Those of `cron`, `leaders`, `shards` and `queues` that it has used. */
   readonly recipes: readonly string[]
 }
 

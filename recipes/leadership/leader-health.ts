@@ -37,17 +37,17 @@ export class LeaderHealth {
     this.#finishedAtMs = this.#clock.now()
   }
 
-  /**
-   * The problem lasts until the next term has had the time to fail in the same way.
-   *
-   * @param delayMs time until the next campaign.
-   */
+  /** @param delayMs time until the next campaign. */
   recordFailure(error: unknown, delayMs: number, stopping: AbortSignal): void {
     const nowMs = this.#clock.now()
-    const termMs = nowMs - this.#startedAtMs
-    const untilMs = nowMs + delayMs + Math.min(PROBLEM_MS.min + 2 * termMs, PROBLEM_MS.max)
+    const untilMs = nowMs + delayMs + computeProblemMs(nowMs - this.#startedAtMs)
     const lasts = () => !stopping.aborted && this.#clock.now() < untilMs
     this.#hasFailed = true
     this.#scope.report('leader', error, lasts)
   }
+}
+
+/** Returns the time that the next term needs to fail like one of `termMs`, in milliseconds. */
+export function computeProblemMs(termMs: number): number {
+  return Math.min(PROBLEM_MS.min + 2 * termMs, PROBLEM_MS.max)
 }

@@ -5,6 +5,7 @@ export const LOSS_NOUNS = {
   lock: 'the lock',
   permit: 'a permit of',
   leader: 'the leadership of',
+  shard: 'a shard of',
   tick: 'a tick of',
   item: 'an item of',
   once: 'the run of',
@@ -16,7 +17,7 @@ export interface Loss {
   readonly kind: keyof typeof LOSS_NOUNS
   /** The full name of the recipe. For a tick, the path of the cron group. */
   readonly name: string
-  /** The id of an item, or the job of a tick. */
+  /** The id of an item, the job of a tick, or the name of a shard. */
   readonly id?: string | undefined
   /** The owner of the session. */
   readonly owner: string

@@ -27,7 +27,7 @@ const REFUSALS = {
 export type Refusal = keyof typeof REFUSALS
 
 /** The steps of closing, in order; see coordinator/closing.ts. */
-export type Step = 'leave' | 'drain' | 'resign' | 'settle' | 'release' | 'end'
+export type Step = 'handOver' | 'leave' | 'drain' | 'resign' | 'settle' | 'release' | 'end'
 
 /** An open recipe. It has an action for each step that concerns it, which gets the step's time in milliseconds. */
 export interface Part extends Partial<Record<Step, (timeoutMs: number) => unknown>> {
@@ -53,8 +53,8 @@ export class CoordinatorScope {
   hasAborted = false
   /** The program may then still be starting, and cannot know that it should not. */
   isClosingOnSignal = false
-  /** Called when the coordinator schedules, leads or consumes. */
-  onWork: (recipe: 'cron' | 'leaders' | 'queues') => void = () => {}
+  /** Called when the coordinator schedules, leads, runs shards or consumes. */
+  onWork: (recipe: 'cron' | 'leaders' | 'shards' | 'queues') => void = () => {}
   readonly #parts = new Set<Part>()
   readonly #named = new Map<string, Part>()
 
