@@ -49,6 +49,6 @@ export class ShardFailures {
     this.#scope.report(kind, error, lasts, `${this.#scope.name}/${encodeName(shard)}`)
     const failure = recordFailure(error)
     const text = `The shard '${shard}' of '${this.#scope.name}' failed: ${formatFailure(failure)}`
-    this.#log.warn(kind, failure.name, text)
+    this.#log.warn(kind, failure.name ?? '', text)
   }
 }
