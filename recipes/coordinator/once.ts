@@ -28,11 +28,23 @@ import { findEnclosingLocks } from '../locks/enclosing-locks.js'
 import type { Lock, Mutex } from '../locks/mutex.js'
 import type { HandlerTimeoutOptions } from '../locks/use-lock.js'
 import { LOCK_OPTIONS, toLockWait } from './lock-options.js'
-import { decodeResult, encodeOmission, encodeResult } from './once-record.js'
+import {
+  decodeResult,
+  digestInput,
+  encodeOmission,
+  encodeResult,
+  type Runner,
+} from './once-record.js'
 import type { ScopeOptions } from './options.js'
 
 /** Options for `Coordinator.once`. */
 export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
+  /**
+   * A JSON value that the work depends on, such as a request's body. Its digest is stored with the
+   * result, whatever the order of its fields. A call with another input fails with
+   * `failed-precondition`. If the result or the call has none, they match.
+   */
+  readonly input?: unknown
   /**
    * How long the result is remembered after the work has finished, in milliseconds. Default: until
    * its key is deleted.
@@ -59,7 +71,11 @@ export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
 export interface OnceRun extends Pick<Lock, 'signal' | 'fencingToken' | 'guard'> {}
 
 /** The checks of the {@link OnceOptions}. */
-export const ONCE_OPTIONS: OptionTable<OnceOptions> = { keepMs: checkPositive, ...LOCK_OPTIONS }
+export const ONCE_OPTIONS: OptionTable<OnceOptions> = {
+  input: true,
+  keepMs: checkPositive,
+  ...LOCK_OPTIONS,
+}
 
 /** Default wait of a call from its own work, which may be waiting for that call, in milliseconds. */
 const NESTED_WAIT_MS = 10_000
@@ -76,6 +92,7 @@ export class OnceCall {
   readonly #mutex: Mutex
   readonly #key: string
   readonly #options: OnceOptions
+  readonly #inputDigest: string | undefined
 
   /** @param scope has the key of the result as its name. */
   constructor(scope: Scope, leases: TtlLeases, mutex: Mutex, options: OnceOptions) {
@@ -85,12 +102,13 @@ export class OnceCall {
     this.#mutex = mutex
     this.#key = scope.name
     this.#options = options
+    this.#inputDigest = digestInput(options.input)
   }
 
   /** Returns the stored result, after running the work if there is none. */
   async run(work: (run: OnceRun) => unknown): Promise<unknown> {
     const found = await this.#getRecordOrLock().catch((error) => this.#rethrow(error))
-    if (typeof found === 'string') return decodeResult(this.#key, found)
+    if (typeof found === 'string') return decodeResult(this.#key, found, this.#inputDigest)
     const lock = found
     lock.ownership.admit(this.#scope)
     lock.reportAs({ kind: 'once', name: this.#key })
@@ -115,9 +133,9 @@ export class OnceCall {
         // Work that may have returned because its signal aborted is not done.
         if (!callback.keepsWork) throw callback.stop!.error
         onReturn()
-        record = await this.#store(lock, encodeResult(lock, value))
+        record = await this.#store(lock, encodeResult(this.#toRunner(lock), value))
       }
-      return decodeResult(this.#key, record)
+      return decodeResult(this.#key, record, this.#inputDigest)
     } catch (error) {
       if (lock.held) callback.failSpan(error)
       throw error
@@ -225,7 +243,7 @@ export class OnceCall {
         throw isStored === undefined ? this.#createDoubtError(lost) : lost
       } catch (error) {
         if (hasCode(error, 'request-too-large') && record === full)
-          record = encodeOmission(lock, "it exceeds the server's size limit")
+          record = encodeOmission(this.#toRunner(lock), "it exceeds the server's size limit")
         else if (hasCode(error, 'no-space')) {
           if (!hasWarned)
             this.#client.log?.warn(
@@ -253,6 +271,10 @@ export class OnceCall {
       ? this.#leases.write(key, keepMs, {}, put)
       : put(0n))
     return result.succeeded || result.responses[0].kvs[0]?.text() === record
+  }
+
+  #toRunner({ owner, fencingToken }: Lock): Runner {
+    return { owner, fencingToken, inputDigest: this.#inputDigest }
   }
 
   #createDoubtError(cause: unknown): ConclaveError {
