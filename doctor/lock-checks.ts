@@ -66,7 +66,7 @@ export function checkElection({ holders: [first], waiting }: LockSummary): Verdi
   )
 }
 
-/** An election is meant to be held for long, and without a Coordinator it looks like a lock. */
+/** Holds and elections are meant to last. Without a Coordinator, an election looks like a lock. */
 function measureHeldMs({ kind, holders: [first] }: LockSummary, nowMs: number): number {
-  return kind === 'lock-or-leader' ? 0 : nowMs - (first?.sinceMs ?? nowMs)
+  return kind === 'lock-or-leader' || kind === 'hold' ? 0 : nowMs - (first?.sinceMs ?? nowMs)
 }

@@ -11,7 +11,7 @@ export { Coordinator, type CoordinatorHealth } from './coordinator/coordinator.j
 export type { FetchOptions } from './coordinator/host/service-fetch.js'
 export type { Name } from './coordinator/keys.js'
 export type { HeldLocks } from './coordinator/lock-all.js'
-export type { LockOptions } from './coordinator/lock-options.js'
+export type { HoldOptions, LockOptions } from './coordinator/lock-options.js'
 export type { OnceOptions, OnceRun } from './coordinator/once.js'
 export type {
   CoordinatorConfigOptions,
@@ -105,6 +105,7 @@ export {
 } from './leadership/leader-selector.js'
 export { LeaderTerm, type LeaderWork, WorkStuckError } from './leadership/leader-term.js'
 export { Candidate, ElectionObserver } from './leadership/observer.js'
+export type { Hold } from './locks/hold.js'
 export { MultiLock, MultiLockHeld, type MultiLockOptions } from './locks/multilock.js'
 export { Lock, lock, Mutex, type MutexOptions, type Participant } from './locks/mutex.js'
 export { Permit } from './locks/permit.js'

@@ -15,7 +15,7 @@ import { formatRatios, markdown, median } from '../report.js'
 import { measureFleets } from './fleet.js'
 import { type Measure, type PeerRow, ROWS, type Timing } from './rows.js'
 
-const GROUPS = ['fleet', 'lock', 'etcd', 'queue', 'backlog', 'limiter', 'wait'] as const
+const GROUPS = ['fleet', 'lock', 'hold', 'etcd', 'queue', 'backlog', 'limiter', 'wait'] as const
 
 const USAGE = `npm run bench -- peers [options]
 

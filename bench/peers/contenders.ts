@@ -82,10 +82,23 @@ export class Contenders {
     }
   }
 
-  /** Spreads the callers over this many clients, as do the next four methods. */
+  /** Spreads the callers over this many clients, as do the next six methods. */
   async orderLock(clients: number, members = 1): Promise<NamedCall> {
     const apps = await this.#openInstances(clients, members)
     return (name, caller) => apps[caller % clients]!.lock(['order', name], () => {})
+  }
+
+  async seatHold(clients: number): Promise<NamedCall> {
+    const apps = await this.#openInstances(clients)
+    const options = { ttlSeconds: LOCK_TTL_MS / 1_000 }
+    return async (name, caller) =>
+      (await apps[caller % clients]!.hold(['seat', name], options)).release()
+  }
+
+  async seatRedlock(clients: number): Promise<NamedCall> {
+    const redlocks = (await this.#openRedisClients(clients)).map((one) => createRedlock([one]))
+    return async (name, caller) =>
+      (await redlocks[caller % clients]!.acquire([name], LOCK_TTL_MS)).release()
   }
 
   async orderRedlock(clients: number): Promise<NamedCall> {

@@ -25,7 +25,7 @@ export type Measure = (contenders: Contenders, timing: Timing) => Promise<number
 /** A row of the table. */
 export interface PeerRow {
   /** Value of `--only` that selects the row. */
-  readonly group: 'lock' | 'etcd' | 'queue' | 'backlog' | 'limiter' | 'wait'
+  readonly group: 'lock' | 'hold' | 'etcd' | 'queue' | 'backlog' | 'limiter' | 'wait'
   readonly workload: string
   readonly members: number
   readonly peerName: string
@@ -74,6 +74,14 @@ export const ROWS: readonly PeerRow[] = [
     peerName: 'redlock',
     ours: callsPerSecond((all) => all.orderLock(10), 10, String),
     peer: callsPerSecond((all) => all.orderRedlock(10), 10, String),
+  },
+  {
+    group: 'hold',
+    workload: 'hold and release, 10 clients',
+    members: 1,
+    peerName: 'redlock',
+    ours: callsPerSecond((all) => all.seatHold(10), 10, String),
+    peer: callsPerSecond((all) => all.seatRedlock(10), 10, String),
   },
   {
     group: 'etcd',

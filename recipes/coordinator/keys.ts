@@ -2,7 +2,7 @@
  * The keys of coordinators.
  *
  *     <prefix>/services/<service>/<instance>    registry
- *     <prefix>/locks/<scope>/<name>/…           mutex
+ *     <prefix>/locks/<scope>/<name>/…           mutex, and hold; see locks/hold-keys.ts
  *     <prefix>/locks/<scope>/<name>,@rw/…       read-write lock
  *     <prefix>/leaders/<scope>/<name>/…         election
  *     <prefix>/shards/<service>/<name>/…        set of shards; see shards/keys.ts

@@ -1,9 +1,10 @@
-/** The options of `Coordinator.lock`. */
+/** The options of `Coordinator.lock` and `Coordinator.hold`. */
 
 import {
   checkBoolean,
   checkOptions,
   checkPositive,
+  checkTtlSeconds,
   invalidArgument,
   type OptionTable,
   readProperty,
@@ -41,6 +42,21 @@ export function checkLockOptions(options: LockOptions): void {
       "Unknown option 'timeout'. Use waitMs to limit the wait, or handlerTimeoutMs to limit the callback.",
     )
   checkOptions(options, LOCK_OPTIONS)
+}
+
+/** Options for `Coordinator.hold`. */
+export interface HoldOptions extends ScopeOptions, Pick<LockOptions, 'waitMs' | 'signal'> {
+  /**
+   * How long the hold lasts after its grant or its last renewal, in whole seconds. Required. The
+   * cluster raises it to its own minimum, which is 2 by default.
+   */
+  readonly ttlSeconds: number
+}
+
+/** @throws {ConclaveError} `invalid-argument`. */
+export function checkHoldOptions(options = {} as HoldOptions): void {
+  checkOptions(options, { ...WAIT_LIMIT_OPTIONS, shared: checkBoolean, ttlSeconds: true })
+  checkTtlSeconds(options.ttlSeconds, 'ttlSeconds')
 }
 
 /** Returns the options for `Mutex.acquire`. */

@@ -5,6 +5,7 @@ import { decodeName, SHARED_SCOPE } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
 import { CronKeys, parseLaneName } from '../cron/store/keys.js'
 import { markerCodec } from '../cron/store/records.js'
+import { isHold } from '../locks/hold-keys.js'
 import { getEnding, QueueKeys } from '../queue/store/keys.js'
 import { parseWorkerReport } from '../queue/store/messages.js'
 import { parseItem } from '../queue/store/stored-item.js'
@@ -56,6 +57,7 @@ async function listHeld(reader: Reader, kind: 'lock' | 'leader', scope: string):
   }
   return [...queues].flatMap(([path, queue]) => {
     queue.sort((a, b) => a.createRevision - b.createRevision)
+    if (isHold(queue[0])) return []
     const rule = { path, shape: findShape(path, queue), limit: undefined }
     const holders = markContenders(reader, rule, queue).filter(({ state }) => state === 'holding')
     const name = spellPath(path.slice(root.length))

@@ -3,6 +3,7 @@
 import type { KeyValue } from '../../client/index.js'
 import { RW_SUFFIX } from '../coordinator/keys.js'
 import { hasCode } from '../core/errors.js'
+import { findHoldPath } from '../locks/hold-keys.js'
 import { toPosition } from './key-spans.js'
 import type { Reader } from './reader.js'
 import { findCoordinatorRoot, type Recognize, searchPaths } from './search.js'
@@ -17,11 +18,11 @@ const LEASES_AT_ONCE = 64
 
 const CONTENDER_KEY = /^(.+)\/(-?[\da-f]+)(?:-\d+)?$/s
 
-/** Returns the path in a key `<path>/<its lease id in hex>[-<slot>]`. */
+/** Returns the path in a key `<path>/<its lease id in hex>[-<slot>]`, or in that of a hold. */
 export function findContenderPath({ keyString, lease }: LeasedKey): string | undefined {
   if (lease === 0n) return undefined
   const [, path, id] = CONTENDER_KEY.exec(keyString) ?? []
-  return id === lease.toString(16) ? path : undefined
+  return id === lease.toString(16) ? path : findHoldPath(keyString)
 }
 
 /** Like {@link findContenderPath} for a Coordinator's key. A read-write lock has one path for both sides. */
@@ -34,7 +35,7 @@ export function findScopedPath(key: LeasedKey): string | undefined {
 /** Returns the path of a Coordinator's lock or semaphore for a deleted key, which has no lease. */
 export function findDeletedPath(key: string): string | undefined {
   const id = CONTENDER_KEY.exec(key)?.[2]
-  if (id === undefined) return undefined
+  if (id === undefined) return findHoldPath(key)
   const lease = id.startsWith('-') ? -BigInt(`0x${id.slice(1)}`) : BigInt(`0x${id}`)
   const path = findScopedPath({ keyString: key, lease })
   return path?.replace(/(?<=\/semaphores\/[^/]+\/[^/]+)\/permits$/, '')
@@ -43,7 +44,9 @@ export function findDeletedPath(key: string): string | undefined {
 /** Makes a search use `findPath`. It reads only the leases of keys that end in what may be an id. */
 export function recognizeContender(findPath: (key: LeasedKey) => string | undefined): Recognize {
   return async ({ keyString }, readLease) =>
-    CONTENDER_KEY.test(keyString) ? findPath({ keyString, lease: await readLease() }) : undefined
+    CONTENDER_KEY.test(keyString) || findHoldPath(keyString)
+      ? findPath({ keyString, lease: await readLease() })
+      : undefined
 }
 
 /** Yields the paths of the locks and elections that were made without a Coordinator. */

@@ -3,7 +3,9 @@
 import { ConclaveError, compare, op } from '../../client/index.js'
 import { withToJson } from '../../client/internal.js'
 import { ONCE_SUFFIX } from '../coordinator/keys.js'
+import { hasCode } from '../core/errors.js'
 import { toMarkerRange } from '../core/session/own-key.js'
+import { isHold } from '../locks/hold-keys.js'
 import { SemaphoreKeys } from '../locks/semaphore-keys.js'
 import { Catalog, type Listed, type Slice, take } from './catalog.js'
 import { findShape, markContenders, readLimit, type Untimed } from './contenders.js'
@@ -140,10 +142,27 @@ export class LockReader {
         : found
     const contenders = markContenders(reader, { path, shape, limit }, kvs)
     if (shape !== 'exclusive') return { path, kind: shape, contenders, count }
+    if (isHold(kvs[0]))
+      return {
+        path,
+        kind: 'hold',
+        contenders: contenders.with(0, await this.#addEnd(contenders[0]!)),
+        count,
+      }
     // etcd's own locks have no value, and its elections have one.
     const other = contenders[0]?.owner ? 'lock-or-leader' : 'lock'
     const own = path.endsWith(ONCE_SUFFIX) ? 'once' : this.#kind
     return { path, kind: this.#catalog.isCoordinated(path) ? own : other, contenders, count }
+  }
+
+  async #addEnd(hold: Untimed): Promise<Untimed> {
+    const { client, request, pastRevision } = this.#reader
+    if (pastRevision !== undefined) return hold
+    const { ttlSeconds } = await client.lease.timeToLive(hold.leaseId, request).catch((error) => {
+      if (hasCode(error, 'lease-not-found')) return { ttlSeconds: 0 }
+      throw error
+    })
+    return { ...hold, endsMs: client.clock.wall() + 1_000 * ttlSeconds }
   }
 
   /** @param timedMax upper bound on the holders of each lock whose grants are searched for. */

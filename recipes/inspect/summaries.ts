@@ -31,6 +31,8 @@ export interface Contender extends Participant {
    * the holder is not among the first 100 of a single lock, or the first 10 in a list.
    */
   readonly isGrantUnknown?: true
+  /** When a hold ends unless it is renewed, to about a second. Not set for a past revision. */
+  readonly endsMs?: number
   /** Set for a read-write lock. */
   readonly access?: 'read' | 'write'
   /** Set for a semaphore. */
@@ -46,8 +48,11 @@ export interface LockSummary {
   readonly name: string
   /** Prefix of its keys, without the last `/`. */
   readonly path: string
-  /** Without a Coordinator, a mutex and an election have the same keys: `lock-or-leader`. */
-  readonly kind: 'lock' | 'leader' | 'lock-or-leader' | 'rwlock' | 'semaphore' | 'once'
+  /**
+   * A lock is a `hold` while one has it. Without a Coordinator, a mutex and an election have the same
+   * keys: `lock-or-leader`.
+   */
+  readonly kind: 'lock' | 'leader' | 'lock-or-leader' | 'rwlock' | 'semaphore' | 'once' | 'hold'
   readonly holders: readonly Contender[]
   /** The first waiters, the next one first: about 100 in a list, and 1,000 for a single lock. */
   readonly waiters: readonly Contender[]

@@ -37,6 +37,7 @@ export class KeyOwnership implements Hold {
   readonly type = 'hold'
   readonly session: SessionLease
   readonly key: string
+  readonly localLock: LocalLock
   /** Create revision of the key. */
   readonly fencingToken: number
   /** A holder that puts its key again records the revision here. */
@@ -47,7 +48,6 @@ export class KeyOwnership implements Hold {
   /** Names the key in the report of a loss. */
   work: Work
   readonly #label: string
-  readonly #localLock: LocalLock
   /** Undefined until {@link signal} is read, since an abort signal is expensive. */
   #controller: AbortController | undefined
   /** Why the ownership was lost. */
@@ -68,7 +68,7 @@ export class KeyOwnership implements Hold {
   readonly #removeLossListener: () => void
 
   constructor(localLock: LocalLock, own: OwnKey, { label, work, shareAs }: OwnershipTerms) {
-    this.#localLock = localLock
+    this.localLock = localLock
     this.session = localLock.session
     this.key = localLock.key
     this.own = own
@@ -161,8 +161,8 @@ export class KeyOwnership implements Hold {
       if (reason !== 'closed') this.activity?.fail(error)
       this.activity?.end(reason === 'closed' ? 'released' : 'lost')
       this.#abort(error)
-      if (reason === 'deleted' && this.#localLock.traits?.hasMarkers) this.#deleteMarkers()
-      this.#localLock.release()
+      if (reason === 'deleted' && this.localLock.traits?.hasMarkers) this.#deleteMarkers()
+      this.localLock.release()
     }
     return error
   }
@@ -186,14 +186,22 @@ export class KeyOwnership implements Hold {
     await waitWithCloseTimeout(this.session.client, this.#delete())
   }
 
+  /** Ends the ownership of a key that has moved to another lease, without deleting the key. */
+  disown(): void {
+    if (this.#state !== 'held') return
+    this.#end('released')
+    this.activity?.end('released')
+    this.localLock.release()
+  }
+
   async #delete(): Promise<void> {
     try {
-      if (await this.#localLock.delete(this.own)) return
+      if (await this.localLock.delete(this.own)) return
       const lost = this.createLostError('deleted')
       this.#abort(lost)
       throw lost
     } finally {
-      this.#localLock.release()
+      this.localLock.release()
     }
   }
 
@@ -216,7 +224,7 @@ export class KeyOwnership implements Hold {
     const report = () => this.session.reportLoss(this.work, error.reason)
     const keeping = this.#callbacks.find(({ keepsWork }) => keepsWork)
     if (keeping) keeping.onForfeit(report)
-    else if (!this.#localLock.waitingKey?.isWithdrawn) report()
+    else if (!this.localLock.waitingKey?.isWithdrawn) report()
     this.#controller?.abort(error)
     for (const callback of this.#callbacks) callback.abort('lost', error)
   }

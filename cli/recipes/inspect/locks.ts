@@ -6,6 +6,7 @@ import {
   countOf,
   formatFailure,
   formatSince,
+  formatWhen,
   hasCode,
   type InspectorPage,
   type LockSummary,
@@ -23,7 +24,7 @@ export async function locks(inspection: Inspection): Promise<void> {
   const name = inspection.findName()
   return inspection.show(async (page) =>
     name === undefined
-      ? inspection.toView(await inspector.locks(page), 'locks are held', toColumns('HOLDER'))
+      ? listLocks(inspection, await inspector.locks(page))
       : describe(inspection, await inspector.lock(name, { revision: page.revision })),
   )
 }
@@ -44,6 +45,17 @@ export async function leaders(inspection: Inspection): Promise<void> {
       return listLeaders(inspection, { ...all, items })
     }
   })
+}
+
+function listLocks(inspection: Inspection, page: InspectorPage<LockSummary>): View {
+  const columns = { ...toColumns('HOLDER') }
+  if (page.items.some(({ kind }) => kind === 'hold'))
+    columns['ENDS'] = ({ holders: [first] }, nowMs) => first && formatEnd(first, nowMs)
+  return inspection.toView(page, 'locks are held', columns)
+}
+
+function formatEnd({ endsMs }: Contender, nowMs: number): string | undefined {
+  return endsMs === undefined ? undefined : formatWhen(endsMs, nowMs)
 }
 
 function listLeaders(inspection: Inspection, page: InspectorPage<LockSummary>): View {
@@ -104,6 +116,7 @@ function describe(inspection: Inspection, lock: LockSummary): View {
     SINCE: formatSince,
     TOKEN: ({ fencingToken }) => fencingToken,
     LEASE: ({ leaseId }) => (leaseId === 0n ? 'none' : formatLeaseId(leaseId)),
+    ...(kind === 'hold' && { ENDS: formatEnd }),
   })
   const more = waiting > waiters.length ? [`and ${waiting - waiters.length} more waiting`] : []
   return { data: lock, lines: [`${name} (${kind})`, ...table, ...more, ...describeFailure(lock)] }

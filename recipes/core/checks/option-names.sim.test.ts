@@ -107,6 +107,8 @@ function callsOn(
     'Coordinator.register': (o) => app.register(o),
     'Coordinator.lock': (o) => app.lock('l', nothing, o),
     'Coordinator.lockAll': (o) => app.lockAll(['l', 'm'], nothing, o),
+    'Coordinator.hold': (o) => app.hold('l', o),
+    'Coordinator.findHold': (o) => app.findHold('l', 'id', o),
     'Coordinator.lockHolder': (o) => app.lockHolder('l', o),
     'Coordinator.lead': (o) => app.lead('l', nothing, o),
     'Coordinator.resolve': (o) => app.resolve('a', o),

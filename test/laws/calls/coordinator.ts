@@ -41,12 +41,26 @@ const enter = <T>(s: Scene, run: (work: (argument: T) => unknown) => Promise<unk
   new Promise<T>((resolve, reject) => {
     run((argument) => Promise.all([resolve(argument), s.bed.sleep(10_000)])).catch(reject)
   })
+const TTL = { ttlSeconds: 600 }
+const takeHolds = (s: Scene) => s.each((id) => s.app.hold(id, TTL))
+const takeOtherHolds = (s: Scene) => s.each((id) => s.other.app.hold(id, TTL))
+
 const enterLocks = (s: Scene) => enter<HeldLocks>(s, (work) => s.app.lockAll(s.ids, work))
 const enterOnce = (s: Scene) => enter<OnceRun>(s, (work) => s.app.once(s.name, work))
 
 export const COORDINATOR_ROWS = [
   ...rows('Coordinator', 'writes waitMs', nothing, {
     lock: (_, c) => passOn(c.app.lock(c.name, c.options)),
+    hold: (_, c) => c.app.hold(c.id, { ...TTL, ...c.options }),
+  }),
+  ...rows('Coordinator', 'reads timeoutMs', takeOtherHolds, {
+    findHold: (holds, c) => c.app.findHold(c.id, holds[c.i]!.id, c.options),
+  }),
+  ...rows('Hold', 'reads timeoutMs', takeHolds, {
+    renew: (holds, c) => holds[c.i]!.renew(c.options),
+  }),
+  ...rows('Hold', 'writes timeoutMs', takeHolds, {
+    release: (holds, c) => holds[c.i]!.release(c.options),
   }),
   ...rows('Coordinator', 'writes waitMs work', nothing, {
     'lock (callback)': (_, c) => c.app.lock(c.name, c.callback, c.options),

@@ -152,6 +152,10 @@ export const LOCK_PROBES: Probes = {
     await s.app.lock(s.name)
     return lasts(s, s.app.lock(s.name, { waitMs }))
   }),
+  'HoldOptions.ttlSeconds': seconds(async (s, ttlSeconds) => {
+    const { id } = await s.app.hold(s.name, { ttlSeconds })
+    return holds(s, async () => (await s.other.app.findHold(s.name, id)) !== undefined)
+  }),
   'WaitLimitOptions.waitMs': ms(async (s, waitMs) => {
     const open = ({ keyspace }: Pick<Scene, 'keyspace'>) => new Mutex(keyspace, s.name)
     await open(s).acquire()

@@ -10,7 +10,7 @@ import type { Data } from '../../state/api.js'
 import { useQuery } from '../../state/live-query.js'
 import { linkTo } from '../../state/route.js'
 import { countOf, formatId } from '../../text/format.js'
-import { nameOwner, Owner, Since } from './owner.js'
+import { Ends, nameOwner, Owner, Since } from './owner.js'
 import { Terms } from './terms.js'
 
 type Lock = NonNullable<Data<'lock'>['held']>
@@ -79,6 +79,7 @@ function Contenders({ lock, isLeader }: { lock: Lock; isLeader: boolean }) {
             </>
           ),
           Since: (one) => <Since {...one} />,
+          ...(lock.kind === 'hold' && { Ends }),
           Lease: ({ leaseId }) =>
             leaseId === '0' ? (
               'none'

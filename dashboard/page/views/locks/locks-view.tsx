@@ -9,7 +9,7 @@ import { useQuery } from '../../state/live-query.js'
 import { linkTo, route } from '../../state/route.js'
 import { formatNumber, toExactName } from '../../text/format.js'
 import { LockView } from './lock-view.js'
-import { Owner, Since } from './owner.js'
+import { Ends, Owner, Since } from './owner.js'
 
 const LISTS = {
   leaders: {
@@ -75,6 +75,9 @@ export function LockList({ kind }: { kind: keyof typeof LISTS }) {
                   </>
                 ),
                 Since: ({ holders }) => <Since {...holders[0]} />,
+                ...(page.items.some((lock) => lock.kind === 'hold') && {
+                  Ends: ({ holders }: (typeof page.items)[number]) => <Ends {...holders[0]} />,
+                }),
                 '#Fencing token': ({ holders }) => holders[0]?.fencingToken,
                 [waiting]: (lock) => formatNumber(lock.waiting),
               }}

@@ -1,4 +1,4 @@
-/** Names a holder or waiter, and says since when it is one. */
+/** Names a holder or waiter, and says since when it is one, and when a hold ends. */
 
 import { useContext } from 'preact/hooks'
 import { Name, NowContext, When } from '../../components/inline.js'
@@ -17,6 +17,11 @@ export function nameOwner({ owner, leaseId }: Contender): string {
 /** The owner in a table. */
 export function Owner(contender: Contender) {
   return <Name text={nameOwner(contender)} />
+}
+
+/** When a hold ends. Other holders have no end. */
+export function Ends({ endsMs }: { endsMs?: number | undefined }) {
+  return endsMs === undefined ? null : <When ms={endsMs} />
 }
 
 /** Since when it has held the lock, or waited for it. */
