@@ -25,7 +25,12 @@ export type {
   ScopeOptions,
 } from './coordinator/options.js'
 export type { ClosableServer, RegisterOptions } from './coordinator/own-registration.js'
-export type { ResolvedInstance, ResolveOptions } from './coordinator/service-lookup.js'
+export type { ShardAddress } from './coordinator/owner-picker.js'
+export type {
+  ResolvedInstance,
+  ResolveOptions,
+  RouteOptions,
+} from './coordinator/service-lookup.js'
 export {
   LimitError,
   type LossReason,
@@ -206,6 +211,7 @@ export type {
 } from './registry/instance.js'
 export { PickedInstance } from './registry/picked.js'
 export type { PickPolicy } from './registry/policies.js'
+export type { InstancePreference } from './registry/preferences.js'
 export { Registration } from './registry/registration.js'
 export { Registry, type RegistryOptions } from './registry/registry.js'
 export { Service } from './registry/service.js'

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { RecipeSimulation } from '../../test/support/simulated-cluster/recipe-simulation.js'
-import { Coordinator, type CoordinatorOptions, Registry } from '../index.js'
+import { Coordinator, type CoordinatorOptions, Registry, type ResolveOptions } from '../index.js'
 
 let sim: RecipeSimulation
 let count = 0
@@ -57,6 +57,32 @@ describe('resolve', () => {
     controller.abort()
     await sim.settle(web.close())
     expect(await sim.settle(Promise.all(calls))).toEqual(['cancelled', 'closed'])
+  })
+
+  test("a call's prefer replaces that of discovery, which also applies to instances()", async () => {
+    await sim.settle(create('orders').register({ ...AT, port: 1, metadata: { zone: 'a' } }))
+    await sim.settle(create('orders', { version: 'canary' }).register({ ...AT, port: 2 }))
+    const web = create('web', { discovery: { prefer: [{ metadata: { zone: 'a' } }] } })
+    const listPorts = async (pick: () => Promise<{ port: number }>) =>
+      (await sim.settle(Promise.all([pick(), pick()]))).map(({ port }) => port).sort()
+    const resolve = (prefer?: ResolveOptions['prefer']) =>
+      listPorts(() => web.resolve('orders', { prefer }))
+    expect(await resolve()).toEqual([1, 1])
+    expect(await resolve([{ version: 'none' }, { version: 'canary' }])).toEqual([2, 2])
+    expect(await resolve([])).toEqual([1, 2])
+    expect(await listPorts(() => web.instances('orders').using((one) => one))).toEqual([1, 1])
+  })
+
+  test.each([
+    [{ version: 'a' }, 'prefer must be a list'],
+    [['a'], 'An entry of prefer must be'],
+    [[{ zone: 'a' }], 'zone'],
+    [[{ version: 2 }], 'version must be a string'],
+    [[{ metadata: { zone: undefined } }], "metadata['zone'] must be a string"],
+  ] as [never, string][])('refuses the prefer %j', async (prefer, message) => {
+    expect(() => create('web', { discovery: { prefer } })).toThrow(message)
+    await expect(create('web').resolve('orders', { prefer })).rejects.toThrow(message)
+    await expect(create('web').fetch('http://orders', { prefer })).rejects.toThrow(message)
   })
 
   test("follows the coordinator's policy", async () => {

@@ -25,6 +25,7 @@ import type { TopicOptions } from '../pubsub/pubsub.js'
 import type { QueueOptions } from '../queue/options.js'
 import type { RateLimiterOptions } from '../rate-limiter/rate-limiter.js'
 import { createPolicy } from '../registry/policies.js'
+import { checkPreferences, type Preferences } from '../registry/preferences.js'
 import { resolveProtection } from '../registry/protection.js'
 import type { ServiceOptions } from '../registry/service-options.js'
 import { SHARED_SCOPE } from './keys.js'
@@ -84,10 +85,11 @@ export interface CoordinatorOptions extends ReleaseOptions {
 }
 
 /** The option `discovery` of a `Coordinator`. */
-export type DiscoveryOptions = Pick<
-  ServiceOptions,
-  'policy' | 'protectThreshold' | 'protectMs' | 'blockedMsMax'
->
+export interface DiscoveryOptions
+  extends Pick<ServiceOptions, 'policy' | 'protectThreshold' | 'protectMs' | 'blockedMsMax'> {
+  /** The `prefer` of the calls that have none; see `Coordinator.fetch`. Default: no preference. */
+  readonly prefer?: Preferences | undefined
+}
 
 /** Whom a name belongs to. */
 export interface ScopeOptions {
@@ -151,6 +153,7 @@ const COORDINATOR_OPTIONS: OptionTable<CoordinatorOptions> = {
 
 const DISCOVERY_OPTIONS: OptionTable<DiscoveryOptions> = {
   policy: true,
+  prefer: checkPreferences,
   protectThreshold: true,
   protectMs: true,
   blockedMsMax: true,

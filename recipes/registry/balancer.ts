@@ -7,8 +7,8 @@
  * 2. `up` with weight 0, neither ejected nor unhealthy;
  * 3. all of these, including ejected and unhealthy ones.
  *
- * A change moves one instance between the groups, so neither a change nor a pick examines all
- * instances.
+ * `prefer` narrows group 1 or 2. A change moves one instance between the groups, so only the first
+ * pick with `prefer` after a change examines all instances.
  */
 
 import { type Clock, ConclaveError, type Random } from '../../client/index.js'
@@ -31,7 +31,8 @@ import {
 import { hasSameAddress, type Instance } from './instance.js'
 import { PickedInstance, type PickListener } from './picked.js'
 import { createPolicy, type PickPolicy, type Policy } from './policies.js'
-import { Pool } from './pool.js'
+import { Pool, PREFERENCES_KEPT } from './pool.js'
+import type { Preferences } from './preferences.js'
 import { ResponseHistory } from './response-history.js'
 
 /** How instances are picked. */
@@ -75,6 +76,9 @@ export class Balancer {
   readonly #deps: BalancerDependencies
   readonly #description: string
   readonly #policy: Policy
+  readonly #policyName: PickPolicy
+  /** A policy for each entry of `prefer`, since a shared turn would skip instances. */
+  readonly #policies = new Map<string, Policy>()
   readonly #rules: EjectionRules
   readonly #pickDraining: boolean
   /** Targets that may be picked, by id. */
@@ -101,6 +105,7 @@ export class Balancer {
     this.#deps = deps
     this.#description = label
     this.#policy = createPolicy(policy)
+    this.#policyName = policy
     this.#rules = resolveEjectionRules(ejection === false ? { shareMax: 0 } : ejection)
     this.#pickDraining = pickDraining
     this.#pickListener = {
@@ -153,7 +158,7 @@ export class Balancer {
    * @throws {ConclaveError} `unavailable`: there is none; `invalid-argument`: an option is invalid,
    *   or the policy needs a key.
    */
-  pick(options: PickOptions = {}): PickedInstance {
+  pick(options: PickOptions = {}, prefer: Preferences = []): PickedInstance {
     checkOptions(options, PICK_OPTIONS)
     const { key, exclude = NO_IDS } = options
     checkPickOptions(key, exclude)
@@ -167,7 +172,7 @@ export class Balancer {
     }
     for (const { instance } of excluded) this.remove(instance.id)
     try {
-      return new PickedInstance(this.#chooseTarget(key), this.#pickListener)
+      return new PickedInstance(this.#chooseTarget(key, prefer), this.#pickListener)
     } finally {
       for (const target of excluded) this.#add(target)
     }
@@ -201,13 +206,22 @@ export class Balancer {
     return ids === NO_IDS ? [] : [...new Set(ids)].flatMap((id) => this.#byId.get(id) ?? [])
   }
 
-  #chooseTarget(key: string | undefined): BalancerTarget {
+  #chooseTarget(key: string | undefined, prefer: Preferences): BalancerTarget {
     const { clock, random } = this.#deps
     const nowMs = clock.now()
     while (this.#returning.size > 0 && this.#returning.at(0)!.returnsAtMs! <= nowMs)
       this.#regroup(this.#returning.at(0)!)
     const available = this.#preferred.size > 0 ? this.#preferred : this.#fallback
-    return this.#policy(available.size > 0 ? available : this.#all, { random, nowMs, key })
+    const request = { random, nowMs, key }
+    for (const preference of prefer) {
+      const id = JSON.stringify([preference.version, preference.metadata])
+      const matching = available.select(preference, id)
+      if (matching.size === 0) continue
+      if (this.#policies.size >= PREFERENCES_KEPT) this.#policies.clear()
+      if (!this.#policies.has(id)) this.#policies.set(id, createPolicy(this.#policyName))
+      return this.#policies.get(id)!(matching, request)
+    }
+    return this.#policy(available.size > 0 ? available : this.#all, request)
   }
 
   #add(target: BalancerTarget): void {

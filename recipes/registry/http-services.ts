@@ -16,11 +16,11 @@ import type { Service } from './service.js'
 import type { ServiceOptions } from './service-options.js'
 
 /** How long an unused view stays open if it has no instances, in milliseconds. */
-const EMPTY_IDLE_MS = 5_000
+export const EMPTY_IDLE_MS = 5_000
 /** How long an unused view stays open if it has instances, in milliseconds. */
-const IDLE_MS = 3_600_000
+export const IDLE_MS = 3_600_000
 /** Upper bound on the empty views that no request waits for. */
-const EMPTY_VIEWS_MAX = 32
+export const EMPTY_VIEWS_MAX = 32
 /** Shortest time between two searches for other spellings of one name, in milliseconds. */
 const SEARCH_INTERVAL_MS = 1_000
 

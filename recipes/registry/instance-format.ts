@@ -9,6 +9,8 @@
  * object makes that resolver panic (etcd issue 19700). Go matches field names case-insensitively,
  * so no other field may be named `metadata` either, and the instance's own metadata is in `meta`.
  *
+ * A coordinator that registers under another name adds its own service as `provider`.
+ *
  * Go programs write `{"Op":0,"Addr":"10.0.0.7:80","Metadata":null}`, or only `Addr`. The id is then
  * taken from the key, and the other fields get their defaults.
  */
@@ -20,8 +22,8 @@ import { hostPort, type Instance, isMetadata, isStatus, isWeight } from './insta
 /** Fields of the stored JSON. */
 type Fields = Readonly<Record<string, unknown>>
 
-/** Serializes an instance. */
-export function writeInstance(instance: Instance): string {
+/** Serializes an instance. @param provider the service of its coordinator. */
+export function writeInstance(instance: Instance, provider?: string): string {
   const { name, id, protocol, version, weight, status, metadata } = instance
   return JSON.stringify({
     Op: 0,
@@ -34,6 +36,7 @@ export function writeInstance(instance: Instance): string {
     weight,
     status,
     meta: metadata,
+    provider: provider === name ? undefined : provider,
   })
 }
 
@@ -46,6 +49,11 @@ export function writeInstance(instance: Instance): string {
  * @throws {ConclaveError} `invalid-value` if the value is not JSON or has no valid `Addr`.
  */
 export function readInstance(name: string, id: string, text: string): Instance {
+  return readInstanceRecord(name, id, text).instance
+}
+
+/** Like {@link readInstance}, and also returns the field `provider`. */
+export function readInstanceRecord(name: string, id: string, text: string) {
   let parsed: unknown
   try {
     parsed = JSON.parse(text)
@@ -59,7 +67,7 @@ export function readInstance(name: string, id: string, text: string): Instance {
   const metadata = fields['meta'] ?? findValues(fields, 'Metadata').at(-1)
   // Go ignores null for a string field.
   const addr = findValues(fields, 'Addr').findLast((value) => value !== null)
-  return {
+  const instance: Instance = {
     name,
     id,
     ...parseAddress(addr),
@@ -69,6 +77,7 @@ export function readInstance(name: string, id: string, text: string): Instance {
     metadata: isMetadata(metadata) ? metadata : {},
     status: isStatus(status) ? status : 'up',
   }
+  return { instance, provider: toText(fields['provider']) || undefined }
 }
 
 /**

@@ -6,6 +6,7 @@ import { hasCode, isTransient } from '../core/errors.js'
 import type { HttpServices, RequestedName } from './http-services.js'
 import { hasSameAddress, type Instance } from './instance.js'
 import type { PickedInstance } from './picked.js'
+import type { Preferences } from './preferences.js'
 import type { Service } from './service.js'
 
 /** Time limit for one attempt to load the instances, in milliseconds. */
@@ -13,6 +14,8 @@ export const LOAD_MS = 2_000
 /** Delay before the instances are tried again, in milliseconds. */
 const RETRY_MS = 100
 
+/** Ends the message of a call that has waited for the cluster in vain. */
+export const NO_RESPONSE = 'the cluster did not respond. Check the endpoints and the cluster.'
 const NONE_IS_UP = "no instance is up. Check the name, and the instances' health checks"
 
 /** An instance that a call goes to. */
@@ -33,6 +36,7 @@ export interface PickerOptions extends RequestedName {
   readonly signal: AbortSignal | undefined
   /** Returns the key for the policy `consistent-hash`. */
   readonly getKey: (service: Service) => string | undefined
+  readonly prefer?: Preferences | undefined
   /** The instance to try first, whatever its status. */
   readonly first?: Target | undefined
   /** Whether the call may have had an effect already. */
@@ -108,7 +112,10 @@ export class InstancePicker {
     if (target === undefined) {
       this.#protocolMismatch = service.protocolMismatch
       const key = this.#options.getKey(service)
-      const picked = service.pick({ key, exclude: listExcluded(service, this.tried) })
+      const picked = service.pick(
+        { key, exclude: listExcluded(service, this.tried) },
+        this.#options.prefer,
+      )
       target = { service, instance: picked.instance, picked }
     }
     this.tried.push(target.instance)
@@ -117,9 +124,7 @@ export class InstancePicker {
 
   #limitLoad(): number | undefined {
     const { waitMs } = this.#options
-    if (waitMs === undefined) return undefined
-    const leftMs = Math.max(waitMs, LOAD_MS) - (this.#clock.now() - this.#startMs)
-    return Math.min(LOAD_MS, Math.max(RETRY_MS, Math.ceil(leftMs)))
+    return waitMs === undefined ? undefined : limitLoad(waitMs, this.#clock.now() - this.#startMs)
   }
 
   /** @param error why there is no instance to try. */
@@ -137,18 +142,28 @@ export class InstancePicker {
   #createUnreachableError(): ConclaveError {
     const { name, waitMs, outcomeUnknown = false } = this.#options
     const cause = this.#cause
-    const isTimeout =
-      hasCode(cause, 'deadline-exceeded') || (hasCode(cause, 'unavailable') && cause.timeoutReason)
     const lack =
       this.tried.length > 0
         ? 'no instance accepted a connection'
         : (this.#protocolMismatch ?? NONE_IS_UP)
-    const reason = isTimeout
-      ? 'the cluster did not respond. Check the endpoints and the cluster.'
+    const reason = isSilence(cause)
+      ? NO_RESPONSE
       : `${lack}. List the instances with \`conclave services\`.`
     const message = `Could not reach the service '${name}' within ${waitMs} ms: ${reason}`
     return new ConclaveError('unavailable', message, { cause, outcomeUnknown })
   }
+}
+
+/** Returns the time limit for a call's next attempt to load a view, in milliseconds. */
+export function limitLoad(waitMs: number, spentMs: number): number {
+  return Math.min(LOAD_MS, Math.max(RETRY_MS, Math.ceil(Math.max(waitMs, LOAD_MS) - spentMs)))
+}
+
+/** Whether a view has failed to load because the cluster did not respond. */
+export function isSilence(error: unknown): boolean {
+  return (
+    hasCode(error, 'deadline-exceeded') || (hasCode(error, 'unavailable') && !!error.timeoutReason)
+  )
 }
 
 /** Returns the ids of the tried instances, except those that have a new address by now. */

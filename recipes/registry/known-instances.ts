@@ -16,6 +16,8 @@ export interface KnownInstance {
   readonly instance: Instance
   /** The lease of its key; 0 if it has none. */
   readonly lease: bigint
+  /** The service of the coordinator that has registered it, if that differs from its name. */
+  readonly provider?: string | undefined
   /**
    * `missing`: its key was deleted while it was `up`, and its lease has not been read yet. `vanished`: that
    * lease has ended. `deleted`: there was no lease, or it lives, so a program has deleted the key.
@@ -50,6 +52,7 @@ export class KnownInstances {
   readonly #usable = new Set<string>()
   /** A deleted instance only bridges the time until another one is registered. */
   readonly #deleted = new Set<string>()
+  #providers: string[] | undefined
 
   constructor(protection: Protection, emit: (event: InstanceEvent, instance: Instance) => void) {
     this.#protection = protection
@@ -64,6 +67,13 @@ export class KnownInstances {
   /** All instances that are shown, by id. */
   get shown(): ReadonlyMap<string, Instance> {
     return this.#shown
+  }
+
+  /** The services that the instances belong to, sorted. */
+  get providers(): readonly string[] {
+    const toProvider = ({ provider, instance }: KnownInstance) => provider ?? instance.name
+    this.#providers ??= [...new Set([...this.#all.values()].map(toProvider))].sort()
+    return this.#providers
   }
 
   /** Ids of the stored instances. */
@@ -96,11 +106,17 @@ export class KnownInstances {
   }
 
   /** Adds or updates a stored instance. A change of its key shows that its process is alive. */
-  put(instance: Instance, lease = 0n): void {
+  put(instance: Instance, lease = 0n, provider?: string): void {
     const stored = this.findStored(instance.id)
     if (stored && this.find(instance.id)!.lease === lease && isSameInstance(stored, instance))
       return
-    this.#set(instance.id, { instance, lease, listing: 'registered', presence: 'unknown' })
+    this.#set(instance.id, {
+      instance,
+      lease,
+      provider,
+      listing: 'registered',
+      presence: 'unknown',
+    })
   }
 
   /** Records that an instance is no longer stored. One that leaves properly is not `up` by then. */
@@ -164,6 +180,7 @@ export class KnownInstances {
 
   #set(id: string, given: KnownInstance | undefined): void {
     const before = this.#describeNeed()
+    this.#providers = undefined
     const known = given && this.#mayKeep(given) ? given : undefined
     const { listing, presence, instance } = known ?? {}
     if (known === undefined) this.#all.delete(id)

@@ -2,6 +2,7 @@
 
 import { compareStrings, findFirst, SortedList } from '../core/sorted-list.js'
 import type { BalancerTarget } from './balancer-target.js'
+import { type InstancePreference, matches } from './preferences.js'
 
 /** Targets sorted by id. */
 export type TargetList = SortedList<BalancerTarget>
@@ -13,10 +14,15 @@ export interface WeightGroup {
   readonly targets: TargetList
 }
 
+/** Upper bound on the entries of `prefer` for which a pool or a balancer keeps state. */
+export const PREFERENCES_KEPT = 1_000
+
 /** A set of targets. The weight of a target must not change while it is in a pool. */
 export class Pool {
   readonly targets = createTargetList()
   readonly #groups: WeightGroup[] = []
+  /** The results of {@link select} since the last change. */
+  readonly #selections = new Map<string, Pool>()
 
   get size(): number {
     return this.targets.size
@@ -27,7 +33,20 @@ export class Pool {
     return this.#groups
   }
 
+  /** Returns the targets that match an entry of `prefer`. @param id is the same for equal entries. */
+  select(preference: InstancePreference, id: string): Pool {
+    let selection = this.#selections.get(id)
+    if (selection !== undefined) return selection
+    selection = new Pool()
+    for (const target of this.targets.toArray())
+      if (matches(target.instance, preference)) selection.add(target)
+    if (this.#selections.size >= PREFERENCES_KEPT) this.#selections.clear()
+    this.#selections.set(id, selection)
+    return selection
+  }
+
   add(target: BalancerTarget): void {
+    this.#selections.clear()
     const { weight } = target
     const index = this.#findGroup(weight)
     if (this.#groups[index]?.weight !== weight)
@@ -38,6 +57,7 @@ export class Pool {
 
   /** Deletes a target, which must be in the pool. */
   delete(target: BalancerTarget): void {
+    this.#selections.clear()
     const index = this.#findGroup(target.weight)
     const { targets } = this.#groups[index]!
     targets.delete(target)

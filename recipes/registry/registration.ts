@@ -73,6 +73,7 @@ export class Registration implements AsyncDisposable {
     prefix: string,
     newInstance: NewInstance,
     onClose: () => void,
+    provider?: string,
   ) {
     checkInternalCall(sessions instanceof SessionSource, 'Registration', 'registry.register()')
     const { client } = sessions
@@ -82,7 +83,7 @@ export class Registration implements AsyncDisposable {
     this.#instance = instance
     this.#node = new PersistentNode(client, `${prefix}/${instance.name}/${instance.id}`, instance, {
       sessions,
-      codec: { encode: writeInstance },
+      codec: { encode: (one) => writeInstance(one, provider) },
       takeOver: () => true,
     })
   }

@@ -158,9 +158,9 @@ export class Registry implements AsyncDisposable {
         'failed-precondition',
         `The registry '${this.prefix}' is draining, and closes afterwards. Register the instance in a new one.`,
       )
-    const registration: Registration = new Registration(this.#sessions, this.prefix, instance, () =>
-      this.#forget(registration),
-    )
+    const forget = (): void => this.#forget(registration)
+    const provider = this.#coordinator?.service
+    const registration = new Registration(this.#sessions, this.prefix, instance, forget, provider)
     const { key } = registration
     if (this.#registrations.has(key))
       throw new ConclaveError(

@@ -35,7 +35,7 @@ import {
 import type { WaitOptions } from '../core/waiting/limits.js'
 import { Balancer } from './balancer.js'
 import type { Instance } from './instance.js'
-import { readInstance } from './instance-format.js'
+import { readInstanceRecord } from './instance-format.js'
 import { type InstanceEvent, type KnownInstance, KnownInstances } from './known-instances.js'
 import { InstanceChecks } from './presence/instance-checks.js'
 import type { SharedChecks } from './presence/shared-checks.js'
@@ -54,7 +54,7 @@ const SIBLING_AFTER_MS = 1_000
 
 /** Value of a key: an instance, why the value is invalid, or an instance that the view rejects. */
 type ServiceEntry =
-  | Pick<KnownInstance, 'instance' | 'lease'>
+  | Pick<KnownInstance, 'instance' | 'lease' | 'provider'>
   | { readonly error: Error }
   | { readonly rejected: Instance }
 
@@ -217,10 +217,14 @@ export class ServiceView {
 
   #decodeEntry(kv: KeyValue): ServiceEntry {
     try {
-      const instance = readInstance(this.name, this.#parseId(kv.keyString), kv.text())
+      const { instance, provider } = readInstanceRecord(
+        this.name,
+        this.#parseId(kv.keyString),
+        kv.text(),
+      )
       const isAccepted = this.#accepts(instance)
       if (discardPromise(isAccepted)) this.#reportPromise()
-      return isAccepted ? { instance, lease: kv.lease } : { rejected: instance }
+      return isAccepted ? { instance, provider, lease: kv.lease } : { rejected: instance }
     } catch (error) {
       return { error: toError(error) }
     }
@@ -287,7 +291,7 @@ export class ServiceView {
         this.#mismatches.set(id, rejected)
       this.knownInstances.withdraw(id)
     } else if (entry !== undefined && !('error' in entry))
-      this.knownInstances.put(entry.instance, entry.lease)
+      this.knownInstances.put(entry.instance, entry.lease, entry.provider)
     else {
       if (entry !== undefined) this.#reportInvalid(key, entry.error)
       this.knownInstances.remove(id, this.client.clock.now())

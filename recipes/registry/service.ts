@@ -16,6 +16,7 @@ import { waitAtMost } from '../core/waiting/time-limit.js'
 import { PICK_OPTIONS, type PickOptions } from './balancer.js'
 import { hasSameAddress, type Instance } from './instance.js'
 import { CANCELLATION, isTimeout, type PickedInstance } from './picked.js'
+import type { Preferences } from './preferences.js'
 import type { ServiceEvents } from './service-options.js'
 import { ServiceView } from './service-view.js'
 
@@ -36,6 +37,8 @@ const droppedViews = new FinalizationRegistry<WeakRef<ServiceView>>((reference) 
 export class Service implements AsyncDisposable {
   readonly client: Keyspace
   readonly name: string
+  /** @internal The option `discovery.prefer` of the view's coordinator. */
+  prefer: Preferences | undefined
   readonly #view: ServiceView
 
   /** @internal Use `Registry.service`. */
@@ -82,6 +85,17 @@ export class Service implements AsyncDisposable {
   /** @internal Returns an instance if it is in the store, and not only shown for protection. */
   findStored(id: string): Instance | undefined {
     return this.#view.knownInstances.findStored(id)
+  }
+
+  /** @internal Returns an instance whatever its status, unless another process has its address now. */
+  findReachable(id: string): Instance | undefined {
+    const known = this.#view.knownInstances.find(id)
+    return known?.presence === 'taken' ? undefined : known?.instance
+  }
+
+  /** @internal The services of the coordinators that have registered the instances. */
+  get providers(): readonly string[] {
+    return this.#view.knownInstances.providers
   }
 
   /** @internal Whether an instance may still get requests at this address. */
@@ -150,7 +164,10 @@ export class Service implements AsyncDisposable {
    *   picked.done(error)
    * }
    */
-  pick(options: PickOptions = {}): PickedInstance {
+  pick(
+    options: PickOptions = {},
+    /** @internal */ prefer: Preferences = this.prefer ?? [],
+  ): PickedInstance {
     this.#view.checkOpen()
     if (!this.isReady)
       throw new ConclaveError(
@@ -158,7 +175,7 @@ export class Service implements AsyncDisposable {
         `The instances of the service '${this.name}' are not loaded yet. Await ready() before the first pick().`,
       )
     const why = this.protocolMismatch
-    if (why === undefined) return this.#view.balancer.pick(options)
+    if (why === undefined) return this.#view.balancer.pick(options, prefer)
     throw new ConclaveError('unavailable', `Could not call the service '${this.name}': ${why}.`)
   }
 

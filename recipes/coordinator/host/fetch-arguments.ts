@@ -44,6 +44,13 @@ export function readArguments(
   }
 }
 
+/** Returns arguments for one of several attempts, since `fetch` uses up the body of a `Request`. */
+export function copyArguments(args: FetchArguments): FetchArguments {
+  const { input, init, signal = null, isStream } = args
+  if (typeof input === 'string' || input.body === null || isStream) return args
+  return { ...args, input: input.clone(), init: { ...init, signal } }
+}
+
 /** Returns the options to pass beside a request, such as those of other runtimes and frameworks. */
 function listOtherOptions(request: Request, options: RequestInit): RequestInit {
   const { dispatcher, body, headers, signal, ...rest } = options

@@ -9,7 +9,7 @@ import {
   HttpAttempt,
   isSafeMethod,
 } from '../../registry/host/http-attempt.js'
-import type { FetchArguments } from './fetch-arguments.js'
+import { copyArguments, type FetchArguments } from './fetch-arguments.js'
 import { getDirectAgent, getGlobalAgent } from './global-agent.js'
 import type { ServiceCall } from './service-call.js'
 
@@ -31,12 +31,22 @@ export function needsRequest(): boolean {
 
 /** Sends the call's request. */
 export function fetchFromService(call: ServiceCall): Promise<Response> {
-  return hasDispatchers() ? fetchWithDispatcher(call) : fetchByAddress(call)
+  const send = hasDispatchers() ? fetchWithDispatcher : fetchByAddress
+  return call.route.shard ? fetchFromOwner(call, send) : send(call, call.request)
+}
+
+/** Sends the request until the shard's owner takes it. The call's picker delays and ends the attempts. */
+async function fetchFromOwner(call: ServiceCall, send: typeof fetchByAddress): Promise<Response> {
+  for (;;) {
+    const response = await send(call, copyArguments(call.request))
+    if (!call.isMisdirected(response)) return response
+    await response.body?.cancel().catch(() => {})
+  }
 }
 
 /** Calls `fetch` once, with the service's URL, so that it handles bodies and redirects itself. */
-async function fetchWithDispatcher(call: ServiceCall): Promise<Response> {
-  const { input, init, signal } = call.request
+async function fetchWithDispatcher(call: ServiceCall, args: FetchArguments): Promise<Response> {
+  const { input, init, signal } = args
   const given = init.dispatcher as HttpAgent | undefined
   let failure: ConclaveError | undefined
   const dispatcher = {
@@ -52,7 +62,7 @@ async function fetchWithDispatcher(call: ServiceCall): Promise<Response> {
   }
   try {
     if (!needsRequest()) return await fetch(input, { ...init, dispatcher: dispatcher as never })
-    const options = await readOptions(call.request)
+    const options = await readOptions(args)
     return await fetch((input as Request).url, { ...options, dispatcher: dispatcher as never })
   } catch (error) {
     throw failure ?? error
@@ -100,11 +110,11 @@ function hasDispatchers(): boolean {
 }
 
 /** For Bun and Deno, which have no dispatchers: calls `fetch` with the URL of each instance. */
-async function fetchByAddress(call: ServiceCall): Promise<Response> {
-  const { input, init, method, isStream } = call.request
+async function fetchByAddress(call: ServiceCall, args: FetchArguments): Promise<Response> {
+  const { input, init, method, isStream } = args
   const { url } = input as Request
   const { host, pathname, search } = new URL(url)
-  const options = await readOptions(call.request)
+  const options = await readOptions(args)
   let response!: Response
   let isOwn = false
   if (options.body instanceof ReadableStream)
@@ -143,15 +153,20 @@ function watchUpload(body: ReadableStream, onError: () => void): ReadableStream 
 }
 
 /** Returns the options with which `fetch` sends a request when it gets a URL instead of the `Request`. */
-async function readOptions({ input, init, isStream }: FetchArguments): Promise<RequestInit> {
+async function readOptions({
+  input,
+  init,
+  signal,
+  isStream,
+}: FetchArguments): Promise<RequestInit> {
   const request = input as Request
-  const { method, headers, signal, integrity, cache } = request
+  const { method, headers, integrity, cache } = request
   const body = isStream ? request.body : request.body && (await request.arrayBuffer())
   return {
     ...init,
     method,
     headers,
-    signal,
+    signal: signal ?? null,
     integrity,
     body,
     ...(cache !== 'default' && { cache }),

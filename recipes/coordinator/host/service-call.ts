@@ -10,13 +10,18 @@ import {
 } from '../../registry/host/http-attempt.js'
 import { sendWithRetries } from '../../registry/host/http-retries.js'
 import type { HttpServices } from '../../registry/http-services.js'
-import { InstancePicker, type PickerOptions, type Target } from '../../registry/instance-picker.js'
+import { InstancePicker, type Target } from '../../registry/instance-picker.js'
+import { OwnerPicker } from '../owner-picker.js'
+import type { Route } from '../service-lookup.js'
 import type { FetchArguments } from './fetch-arguments.js'
 
 /** Upper bound on the times that a request is repeated after its connection broke. */
 const REPEATS_MAX = 2
 /** The same after its instance became silent. Many can do so at once, with their machine. */
 const MOVES_MAX = 16
+
+/** The status with which an instance says that it does not own the shard. */
+const MISDIRECTED = 421
 
 const BROKEN = /^(ECONNRESET|EPIPE|E(HOST|NET)UNREACH|ETIMEDOUT|UND_ERR_SOCKET)$/
 
@@ -30,21 +35,16 @@ export type SendAttempt = (
 export class ServiceCall {
   readonly request: FetchArguments
   readonly #services: HttpServices
-  readonly #waitMs: number
-  readonly #getKey: PickerOptions['getKey']
+  readonly route: Route
   /** The instance of each service that has responded. Only it may have what it redirects to. */
   readonly #responders = new Map<string, Target>()
+  /** Set for a call to a shard. It serves all requests to the call's own service. */
+  #owner: OwnerPicker | undefined
 
-  constructor(
-    services: HttpServices,
-    request: FetchArguments,
-    waitMs: number,
-    getKey: PickerOptions['getKey'],
-  ) {
+  constructor(services: HttpServices, request: FetchArguments, route: Route) {
     this.request = request
     this.#services = services
-    this.#waitMs = waitMs
-    this.#getKey = getKey
+    this.route = route
   }
 
   /** Whether the URL of a request names a service. After a redirect, it may name any host. */
@@ -57,19 +57,28 @@ export class ServiceCall {
     return this.#services.load(requested, ({ size }) => size > 0).catch(() => false)
   }
 
+  /** Whether the call must start again, because the instance did not own the shard. */
+  isMisdirected({ status, redirected }: Response): boolean {
+    const { method, isStream } = this.request
+    const mayRepeat = !isStream && (!redirected || isSafeMethod(method))
+    return status === MISDIRECTED && mayRepeat && this.#owner?.hasFailed === true
+  }
+
   /** Tries the instances of a service until one responds. */
   send(name: string, attempt: SendAttempt): Promise<void> {
     const { method, signal } = this.request
-    const picker = new InstancePicker(this.#services, {
+    const options = {
+      ...this.route,
       name,
       isHost: true,
-      waitMs: this.#waitMs,
       signal,
-      getKey: this.#getKey,
       first: this.#responders.get(name),
       // A redirect shows that the first request was carried out.
       outcomeUnknown: this.#responders.size > 0 && !isSafeMethod(method),
-    })
+    }
+    if (this.route.shard) this.#owner ??= new OwnerPicker(this.#services, options)
+    const owner = this.#owner?.startRequest(options)
+    const picker = owner ?? new InstancePicker(this.#services, options)
     let repeats = 0
     let moves = 0
     return sendWithRetries(picker, {
@@ -78,7 +87,8 @@ export class ServiceCall {
           { service, instance, tried: picker.tried, mayRepeat: moves < MOVES_MAX },
           (result) => {
             if (typeof result === 'number') {
-              this.#responders.set(name, { service, instance })
+              if (owner && result === MISDIRECTED) owner.recordFailure()
+              else this.#responders.set(name, { service, instance })
               return end({ status: result })
             }
             const abort = signal?.aborted ? { reason: signal.reason, wasWaiting: true } : undefined

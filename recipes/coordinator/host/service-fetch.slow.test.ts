@@ -161,3 +161,14 @@ test('the local address is that of the route to the cluster', async () => {
   for (const endpoint of ['http://127.0.0.1:1', 'localhost', 'unix:///member.sock'])
     expect(await findLocalAddress([endpoint])).toBe('127.0.0.1')
 })
+
+test('goes to the preferred instance, and to another one if that refuses the connection', async () => {
+  await serve((_, reply) => reply.end('stable'))
+  const canary = await serve((_, reply) => reply.setHeader('connection', 'close').end('canary'))
+  await canary.registration.update({ metadata: { track: 'canary' } })
+  const [app, prefer] = [create('orders'), [{ metadata: { track: 'canary' } }]]
+  const call = async () => (await app.fetch('http://billing', { method: 'POST', prefer })).text()
+  expect([await call(), await call()]).toEqual(['canary', 'canary'])
+  await once(canary.server.close(), 'close')
+  expect(await call()).toBe('stable')
+})

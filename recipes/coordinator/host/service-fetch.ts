@@ -1,40 +1,34 @@
 /** Sends requests with the global `fetch` to the instances of the service that a URL names. */
 
 import { finished } from 'node:stream/promises'
-import {
-  checkNotNegative,
-  checkObject,
-  describeValue,
-  invalidArgument,
-  nextTurn,
-} from '../../../client/internal.js'
+import { checkObject, describeValue, invalidArgument, nextTurn } from '../../../client/internal.js'
 import type { Scope } from '../../core/scope/scope.js'
 import { HTTP_PROTOCOLS, HttpServices } from '../../registry/http-services.js'
 import { LOAD_MS } from '../../registry/instance-picker.js'
 import type { Registry } from '../../registry/registry.js'
-import type { Service } from '../../registry/service.js'
 import type { DiscoveryOptions } from '../options.js'
-import { chooseKey, WAIT_MS } from '../service-lookup.js'
+import type { RouteOptions, ServiceLookup } from '../service-lookup.js'
 import { readArguments } from './fetch-arguments.js'
 import { fetchFromService, needsRequest } from './fetch-transports.js'
 import { ServiceCall } from './service-call.js'
 
-/** Options for `Coordinator.fetch`: those of the global `fetch`, and two more. */
-export interface FetchOptions extends RequestInit {
-  /** How long to wait for an instance that accepts the connection, in milliseconds. Default: 10,000. */
-  readonly waitMs?: number | undefined
-  /** With the policy `consistent-hash`, requests with one key go to the same instance. Default: any instance. */
-  readonly key?: string | undefined
-}
+/** Options for `Coordinator.fetch`: those of the global `fetch`, and those that choose an instance. */
+export interface FetchOptions extends RequestInit, RouteOptions {}
 
 /** The `fetch` of one coordinator. */
 export class ServiceFetch {
   readonly #scope: Scope
-  readonly #options: DiscoveryOptions
+  readonly #lookup: ServiceLookup
   readonly #services: HttpServices
 
-  constructor(scope: Scope, registry: Registry, options: DiscoveryOptions) {
-    this.#options = options
+  constructor(
+    scope: Scope,
+    registry: Registry,
+    discovery: DiscoveryOptions,
+    lookup: ServiceLookup,
+  ) {
+    const { prefer: _, ...options } = discovery
+    this.#lookup = lookup
     this.#scope = scope
     this.#services = new HttpServices(registry, options, LOAD_MS, HTTP_PROTOCOLS)
   }
@@ -64,11 +58,9 @@ export class ServiceFetch {
 
   #request(input: string | Request, options: FetchOptions): Promise<Response> {
     checkObject(options, 'The options of fetch()', "{ method: 'POST' }")
-    const { waitMs = WAIT_MS, key } = options
-    checkNotNegative(waitMs, 'waitMs')
+    const route = this.#lookup.createRoute(options)
     const request = readArguments(input, options, needsRequest())
-    const getKey = (service: Service) => chooseKey(service, this.#options, key)
-    return fetchFromService(new ServiceCall(this.#services, request, waitMs, getKey))
+    return fetchFromService(new ServiceCall(this.#services, request, route))
   }
 }
 

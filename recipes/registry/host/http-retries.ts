@@ -28,7 +28,10 @@ export interface RetryPolicy {
  *
  * @throws the error of the last attempt, or of the picker.
  */
-export async function sendWithRetries(picker: InstancePicker, policy: RetryPolicy): Promise<void> {
+export async function sendWithRetries(
+  picker: Pick<InstancePicker, 'useNext' | 'recordFailure'>,
+  policy: RetryPolicy,
+): Promise<void> {
   const attempt = (target: Target) =>
     new Promise<AttemptFailure | undefined>((resolve) =>
       policy.send(target, (result) => {
