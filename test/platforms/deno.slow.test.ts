@@ -29,7 +29,7 @@ describeWithTools({ deno: deno.program }, 'with Deno', () => {
     )
   })
 
-  test('Coordinator.fetch reaches a service', () => {
+  test("Coordinator.fetch reaches a service, and a shard's owner after 421s", () => {
     const program = `
       import { createServer } from 'node:http'
       import { connect } from './dist/package/esm/index.js'
@@ -37,11 +37,18 @@ describeWithTools({ deno: deno.program }, 'with Deno', () => {
       import { startCluster } from './dist/package/esm/server.js'
       const { endpoints, transport } = await startCluster({ size: 1, storage: 'memory', sockets: false })
       const app = new Coordinator({ service: 'echo', client: connect({ endpoints, transport }) })
-      await app.register({ server: createServer((request, reply) => request.pipe(reply)).listen(0, '127.0.0.1') })
+      let count = 0
+      const echo = (request, reply) => request.pipe(reply.writeHead(count++ % 4 ? 421 : 200))
+      await app.register({ server: createServer(echo).listen(0, '127.0.0.1') })
       const response = await app.fetch(new Request('http://echo', { method: 'POST', body: 'ok' }))
-      console.log(await response.text())
+      await app.shards('s').add(['a'])
+      app.shards('s').run(() => {})
+      const owned = await app.fetch('http://echo', { method: 'POST', body: 'too', shard: { of: 's', name: 'a' } })
+      console.log(await response.text(), owned.status, await owned.text())
       process.exit()`
     const options = { env: { ...process.env, DENO_NO_UPDATE_CHECK: '1' }, timeout: 60_000 }
-    expect(`${execFileSync(deno.program, ['eval', '--no-lock', program], options)}`).toBe('ok\n')
+    expect(`${execFileSync(deno.program, ['eval', '--no-lock', program], options)}`).toBe(
+      'ok 200 too\n',
+    )
   })
 })

@@ -16,7 +16,7 @@ import type { ServiceCall } from './service-call.js'
 /** The handler that `fetch` passes to a dispatcher. That of undici 7 has `onError`. */
 interface FetchHandler {
   onError?(error: unknown): void
-  onResponseError?(controller: null, error: unknown): void
+  onResponseError?(controller: object | null, error: unknown): void
 }
 
 /** Set where Next.js has wrapped `fetch`. Its wrapper drops a dispatcher that comes with a `Request`. */
@@ -80,23 +80,27 @@ async function route(
   if (!(await call.isService(url)))
     return (given ?? getGlobalAgent(version)).dispatch(request, handler)
   const agent = given ?? getDirectAgent(version)
-  return call.send(url.host, (target, end) =>
-    new HttpAttempt(target, {
+  return call.send(url.host, (target, end) => {
+    const attempt: HttpAttempt = new HttpAttempt(target, {
       host: url.host,
       agent,
       isGlobalAgent: given === undefined,
       request,
       handler,
       onResponse: end,
-      onFailure: (failure) =>
-        failure.stage === 'responding' ? reportError(handler, failure.error) : end(failure),
-    }).send(),
-  )
+      onFailure: (failure) => {
+        if (failure.stage !== 'responding') return end(failure)
+        // The controller tells `fetch` that it has aborted the response itself, as it does with a 421.
+        reportError(handler, failure.error, failure.isAbandoned ? undefined : attempt.controller)
+      },
+    })
+    attempt.send()
+  })
 }
 
-function reportError(handler: FetchHandler, error: unknown): void {
+function reportError(handler: FetchHandler, error: unknown, controller?: object): void {
   if (handler.onError) handler.onError(error)
-  else handler.onResponseError?.(null, error)
+  else handler.onResponseError?.(controller ?? null, error)
 }
 
 function hasDispatchers(): boolean {
