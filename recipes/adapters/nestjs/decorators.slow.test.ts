@@ -24,7 +24,7 @@ import {
   startNest,
   warnings,
 } from './application.test.fixture.js'
-import { type Coordinator, Cron, currentLock, currentRun, Leader, Lock } from './index.js'
+import { Coordinator, Cron, currentLock, currentRun, Leader, Lock, Shards } from './index.js'
 
 const isBusy = (app: Coordinator, name = 'a') =>
   app.lock(name, () => false, { waitMs: 0 }).catch((error) => error.code === 'busy')
@@ -166,6 +166,30 @@ test('@Leader() subscribes to an Observable until the term ends', async () => {
   const { nest } = await startWith(lead, Leader())
   await started.opened
   await Promise.all([nest.close(), ended.opened])
+})
+
+test('@Shards() runs the method for each shard, and stops it before onModuleDestroy', async () => {
+  const [events, started] = [[] as string[], createGate()]
+  class Outbox {
+    declare app: Coordinator
+    poll(term: { shard: string }) {
+      events.push(`${term.shard} ${this.app.shards('tenants').owned(term.shard) === term}`)
+      if (events.length === 2) started.open()
+      return NEVER.pipe(tap({ unsubscribe: () => events.push('stopped') }))
+    }
+    onModuleDestroy() {
+      events.push('destroyed')
+    }
+  }
+  Inject(Coordinator)(Outbox.prototype, 'app')
+  decorate(Outbox, 'poll', Shards('tenants'))
+  const { app } = await startCluster()
+  const nest = await startNest(app, { providers: [Outbox] })
+  await app.shards('tenants').add(['acme', 'globex'])
+  await started.opened
+  expect(events.sort()).toEqual(['acme true', 'globex true'])
+  await nest.close()
+  expect(events.slice(2)).toEqual(['stopped', 'stopped', 'destroyed'])
 })
 
 test('each @Cron() of a method runs, also below a decorator that replaces the function', async () => {

@@ -35,6 +35,7 @@ export interface Declaration {
 export interface Declarations {
   readonly 'conclave:cron': Declaration & { readonly time: CronTime; readonly options: CronOptions }
   readonly 'conclave:leader': Declaration & { readonly options: LeadOptions }
+  readonly 'conclave:shards': Declaration
   readonly 'conclave:consume': Declaration & {
     readonly options: ConsumeOptions | ((provider: never) => ConsumeOptions)
   }
@@ -81,6 +82,16 @@ export function Leader(
   options: LeadOptions = {},
 ): MethodDecorator {
   return addDeclaration('conclave:leader', { name, options })
+}
+
+/**
+ * Calls the method with the term of each shard that this instance gets, as `Shards.run` does. For `add`
+ * and `owned`, inject the `Coordinator`, and call its `shards(name)`.
+ *
+ * @param name the name of the set, or a function of the provider that returns it.
+ */
+export function Shards(name: Name | ((provider: never) => Name)): MethodDecorator {
+  return addDeclaration('conclave:shards', { name })
 }
 
 /**

@@ -21,6 +21,7 @@ export {
   Leader,
   Lock,
   type LockMethodOptions,
+  Shards,
 } from './decorators.js'
 export { ConclaveHealthIndicator } from './health-indicator.js'
 export { ConclaveModule } from './module.js'

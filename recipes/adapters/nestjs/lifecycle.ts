@@ -137,14 +137,17 @@ export class Lifecycle {
 
   async #start(): Promise<void> {
     const leaders = findMethods(this.#modules, 'conclave:leader', logger)
+    const sets = findMethods(this.#modules, 'conclave:shards', logger)
     this.#objects.observeScopedFactories()
     if (withoutCluster.has(this.#app))
       return logger.warn(
-        'NODE_ENV is test and no cluster is named, so no job, leader, consumer or registration starts. Provide a Coordinator from conclave/testing, or set CONCLAVE_ENDPOINTS.',
+        'NODE_ENV is test and no cluster is named, so no job, leader, shard, consumer or registration starts. Provide a Coordinator from conclave/testing, or set CONCLAVE_ENDPOINTS.',
       )
     await Promise.all(this.#jobs.map((job) => job.open()))
     for (const { name, declaration, call } of leaders)
       this.#app.lead(name, (term) => runToEnd(call(term), term), declaration.options)
+    for (const { name, call } of sets)
+      this.#app.shards(name).run((term) => runToEnd(call(term), term))
     if (this.#options.consumers !== false) this.#consumers.start(this.#app, this.#modules, logger)
     await this.#register()
   }

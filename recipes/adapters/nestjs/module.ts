@@ -36,7 +36,8 @@ const SOURCE_OPTIONS = { useFactory: true, useClass: true, useExisting: true } a
 
 /**
  * Provides `Coordinator`, `SchedulerRegistry`, `ConsumerRegistry` and `ConclaveHealthIndicator` to all
- * modules, and runs the methods with `@Cron()`, `@Leader()` and `@Consume()`. Import `forRoot` once.
+ * modules, and runs the methods with `@Cron()`, `@Leader()`, `@Shards()` and `@Consume()`.
+ * Import `forRoot` once.
  */
 export class ConclaveModule {
   /** Creates the module. Invalid options fail the start with `invalid-argument`. */
