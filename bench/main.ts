@@ -14,6 +14,7 @@ import { benchIsolation } from './isolation.js'
 import { benchOperations } from './operations.js'
 import { benchPeers } from './peers/bench.js'
 import { benchRecipes } from './recipes-bench.js'
+import { benchShards } from './shards/bench.js'
 import { benchStalls } from './stalls/bench.js'
 
 const BENCHMARKS = {
@@ -22,6 +23,7 @@ const BENCHMARKS = {
   peers: benchPeers,
   breadth: benchBreadth,
   handover: benchHandover,
+  shards: benchShards,
   stalls: benchStalls,
   operations: benchOperations,
   failover: benchFailover,

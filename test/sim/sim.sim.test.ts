@@ -65,6 +65,21 @@ test(
   LIMIT_MS,
 )
 
+test(
+  'each shard has one owner, and the shares are even',
+  async () => {
+    const { output, code } = await sim(
+      '--workload=shards',
+      FROM,
+      `--seeds=${byDepth(5, 50)}`,
+      '--jobs=1',
+    )
+    if (code !== 0) throw new Error(output)
+    expect(output).toMatch(/checks of moves +[1-9]/)
+  },
+  LIMIT_MS,
+)
+
 if (IS_FULL)
   test(
     'a seed has the same event log in two processes',

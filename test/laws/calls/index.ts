@@ -16,6 +16,7 @@ import { MEMBERSHIP_ROWS } from './membership.js'
 import { QUEUE_ROWS } from './queue.js'
 import { REGISTRY_ROWS } from './registry.js'
 import { SESSION_ROWS } from './session.js'
+import { SHARD_ROWS } from './shards.js'
 import { STM_ROWS } from './stm.js'
 import { TOPIC_ROWS } from './topic.js'
 
@@ -37,6 +38,7 @@ export const RECIPE_ROWS = [
   QUEUE_ROWS,
   REGISTRY_ROWS,
   SESSION_ROWS,
+  SHARD_ROWS,
   STM_ROWS,
   TOPIC_ROWS,
 ].flat()

@@ -9,6 +9,7 @@ import { PIPELINE_CANARIES } from './pipeline-canaries.js'
 import { QUEUE_CANARIES } from './queue-canaries.js'
 import { RAFT_CANARIES } from './raft-canaries.js'
 import { READ_CANARIES } from './read-canaries.js'
+import { SHARD_CANARIES } from './shard-canaries.js'
 import { STALL_CANARIES } from './stall-canaries.js'
 import { STATE_CANARIES } from './state-canaries.js'
 import { STORAGE_CANARIES } from './storage-canaries.js'
@@ -28,6 +29,7 @@ export const CANARIES: readonly Canary[] = [
   ...QUEUE_CANARIES,
   ...STALL_CANARIES,
   ...DISCOVERY_CANARIES,
+  ...SHARD_CANARIES,
 ]
 
 /** @throws {Error} if no canary has this name. */

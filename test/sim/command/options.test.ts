@@ -48,7 +48,7 @@ describe('the command line', () => {
     ['--print-plan', /needs --seed S or --plan FILE/],
     ['--seed 1 --minutes 3', /--minutes does not apply to this command; see --help/],
     ['--sed 1', /Unknown option '--sed'.*; see --help/],
-    ['--workload cron', /must be queue, stalls or discovery, not "cron"/],
+    ['--workload cron', /must be queue, stalls, discovery or shards, not "cron"/],
     ['--workload queue --plan a.json', /needs a seed/],
     ['17', /see --help/],
   ])('%s causes a usage error with an explanation', (line, sentence) => {

@@ -90,6 +90,7 @@ export const USAGE = `npm run sim -- [options]
                          --canary all then inserts only the bugs of the queue
   --workload stalls      the same for coordinators with slow callbacks and blocked event loops
   --workload discovery   the same for callers whose links to instances and to the store fail
+  --workload shards      the same for up to 50 instances that share a set of shards
 `
 
 const FLAGS = {
@@ -138,7 +139,7 @@ export function readOptions(argv: readonly string[]): Command {
   const from = wholeNumber('from', values.from, 1)
   const workload = values.workload as Workload
   if (workload !== undefined && !Object.hasOwn(WORKLOAD_PLANS, workload))
-    throw new UsageError(`--workload must be queue, stalls or discovery, not "${workload}"`)
+    throw new UsageError(`--workload must be queue, stalls, discovery or shards, not "${workload}"`)
   const withWorkload = (subject: Subject): Subject => {
     if (workload === undefined) return subject
     if ('seed' in subject) return { ...subject, workload }

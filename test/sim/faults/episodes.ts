@@ -26,6 +26,7 @@ export interface EpisodeContext {
     | 'queueService'
     | 'stallService'
     | 'discovery'
+    | 'shards'
     | 'outage'
   readonly settings: FaultSettings
   /** Random source for this kind of fault. */

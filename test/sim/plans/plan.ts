@@ -102,6 +102,17 @@ export interface StallPlan {
   readonly outages: FaultSettings | null
 }
 
+/** Instances that share a set of shards. */
+export interface ShardPlan {
+  /** Numbers of instances and of shards at the start. */
+  readonly instances: number
+  readonly size: number
+  /** Upper bound on the time that a callback takes to stop, in milliseconds. */
+  readonly stopMsMax: number
+  /** Share of the rounds that have overlapping changes and faults. */
+  readonly stormShare: number
+}
+
 /** Everything that determines a run. */
 export interface Plan {
   readonly seed: number
@@ -143,6 +154,8 @@ export interface Plan {
   readonly stalls?: StallPlan
   /** Services and their callers. Only the plans of `--workload discovery` have them. */
   readonly discovery?: DiscoveryPlan
+  /** Only the plans of `--workload shards` have it. */
+  readonly shards?: ShardPlan
 }
 
 /** Services, their callers, and their faults. */

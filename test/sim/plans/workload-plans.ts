@@ -2,6 +2,7 @@
 
 import { drawDiscoveryPlan } from '../discovery/discovery-plan.js'
 import { drawQueuePlan } from '../queues/queue-plan.js'
+import { drawShardPlan } from '../shards/shard-plan.js'
 import { drawStallPlan } from '../stalls/stall-plan.js'
 
 /** For each workload, the function that draws its plan from a seed. */
@@ -9,6 +10,7 @@ export const WORKLOAD_PLANS = {
   queue: drawQueuePlan,
   stalls: drawStallPlan,
   discovery: drawDiscoveryPlan,
+  shards: drawShardPlan,
 }
 
 /** A value of `--workload`. */

@@ -126,7 +126,7 @@ export class LivenessCheck {
     await this.#waitForWatchers()
     const boundMs = this.#leaseBoundMs(Math.max(leases, this.#leaseCount))
     // The services of a workload still renew their leases.
-    if (!this.#plan.queue && !this.#plan.stalls && !this.#plan.discovery)
+    if (!this.#plan.queue && !this.#plan.stalls && !this.#plan.discovery && !this.#plan.shards)
       await this.#waitForLeaseEnd(boundMs)
     return {
       fromMs: Math.max(fromMs, this.#slowLeaderMs),

@@ -29,6 +29,7 @@ import { setLatencies } from '../faults/set-latencies.js'
 import { listClientEndpoints } from '../plans/client-endpoints.js'
 import type { Plan } from '../plans/plan.js'
 import { QueueServices } from '../queues/queue-services.js'
+import { ShardServices } from '../shards/shard-services.js'
 import { StallServices } from '../stalls/stall-services.js'
 import { ROOT_CREDENTIALS } from '../users/auth-plan.js'
 import { enableAuth, runUsers } from '../users/users.js'
@@ -208,7 +209,7 @@ export class SimulationRun {
       },
     }
     this.#workloads = startWorkloads(workloadEnvironment, this.#plan.work)
-    const { auth, discovery, hangUps, queue, stalls, work } = this.#plan
+    const { auth, discovery, hangUps, queue, shards, stalls, work } = this.#plan
     const shared = {
       simulation,
       work,
@@ -219,6 +220,7 @@ export class SimulationRun {
     }
     if (queue) this.#services = new QueueServices(this.#fleet, { ...shared, plan: queue })
     else if (stalls) this.#services = new StallServices(this.#fleet, { ...shared, plan: stalls })
+    else if (shards) this.#services = new ShardServices(this.#fleet, { ...shared, plan: shards })
     else if (discovery)
       this.#services = new DiscoveryServices(this.#fleet, { ...shared, plan: discovery })
     if (hangUps)
