@@ -50,6 +50,8 @@ export function listAccess(name: string, { granted }: Wishes): Record<string, st
     ...PREFIXES.flatMap((prefix) => [
       [`${prefix}/locks/${name}/a/1`, has(`own ${prefix}`) ? 'rw' : ''],
       [`${prefix}/services/other/1`, has(`own ${prefix}`) ? 'r' : ''],
+      [`${prefix}/shards/${name}/a/1`, has(`own ${prefix}`) ? 'rw' : ''],
+      [`${prefix}/shards/other/a/1`, has(`own ${prefix}`) ? 'r' : ''],
       [`${prefix}/queues/mails/1`, has(`queue ${prefix}`) ? 'rw' : ''],
     ]),
     ...RANGES.map((range) => `${range}a`).map((key) => [

@@ -129,6 +129,30 @@ test('it cannot touch the keys of a service with a similar name, or names that i
   expect(await outcomeOf(auth.users.list())).toBe('permission-denied')
 })
 
+test('a second run gives the permissions for shards to a user that lacks them', async () => {
+  await credentials('older')
+  const { kv } = connectWith(readVariables('older'))
+  const tryAll = () =>
+    Promise.all(
+      [
+        kv.put('conclave/shards/older/a/added', ''),
+        kv.get('conclave/shards/billing/a/added'),
+        kv.put('conclave/shards/older2/a/added', ''),
+      ].map(outcomeOf),
+    )
+  const denied = 'permission-denied'
+  expect(await tryAll()).toEqual(['ok', 'ok', denied])
+  const shards = ['--write=conclave/shards/older/', '--read=conclave/shards/']
+  await credentials('older', '--revoke', ...shards)
+  expect(await tryAll()).toEqual([denied, denied, denied])
+  expect(await credentials('older')).toContain('+ read conclave/shards/*')
+  expect(await tryAll()).toEqual(['ok', 'ok', denied])
+
+  await credentials('older', '--revoke', ...shards, '--read=conclave/services/')
+  await credentials('older')
+  expect(await tryAll()).toEqual(['ok', denied, denied])
+})
+
 test('two services share a queue and a lock, and a second run adds to a running service', async () => {
   await credentials('sender', '--shared=stock')
   await credentials('mailer', '--queue=letters,other', '--shared=stock')

@@ -27,11 +27,20 @@ export interface GrantFlags {
 const toRead = (prefix: string): Grant => ({ access: 'read', keys: { prefix } })
 const toWrite = (prefix: string): Grant => ({ access: 'readwrite', keys: { prefix } })
 
-/** Returns what a service needs for its own names, and for finding other services. */
+/** Returns what a service needs for its own names, and for finding other services and the owners of their shards. */
 export function listServiceGrants(service: string, prefix: string): Grant[] {
   const { queues: _queues, topics: _topics, ...scoped } = new CoordinatorKeys(prefix)
   const own = Object.values(scoped).map((folder) => toWrite(`${folder}/${service}/`))
-  return [...own, toRead(`${scoped.services}/`)]
+  return [...own, toRead(`${scoped.services}/`), toRead(`${scoped.shards}/`)]
+}
+
+/** Returns the grants that a service from before 0.8 lacks, each with the one that it follows from. */
+export function listLaterGrants(service: string, prefix: string): [from: Grant, added: Grant][] {
+  const { leaders, services, shards } = new CoordinatorKeys(prefix)
+  return [
+    [toWrite(`${leaders}/${service}/`), toWrite(`${shards}/${service}/`)],
+    [toRead(`${services}/`), toRead(`${shards}/`)],
+  ]
 }
 
 /** Returns what the dashboard and the commands need to show all services. */

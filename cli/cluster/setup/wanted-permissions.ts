@@ -7,6 +7,7 @@ import {
   type Grant,
   type GrantFlags,
   listFlagGrants,
+  listLaterGrants,
   listServiceGrants,
   listViewerGrants,
 } from './permissions.js'
@@ -59,7 +60,7 @@ export function namesPermissions({ flags }: PermissionRequest): boolean {
 
 /**
  * Returns the permissions after a grant. A user gets its own names when it is set up, and under each
- * prefix that is named.
+ * prefix that is named. One from an earlier release gets those that were added since.
  *
  * @throws {CliError} if it is unclear under which prefix a name is meant.
  */
@@ -72,7 +73,11 @@ export function addPermissions(request: PermissionRequest, kind: UserKind): Perm
   const own = (hasPrefix ? [flags.prefix] : unfinished).flatMap((prefix) =>
     listOwn(request, kind, prefix),
   )
-  return subtract([...state.permissions, ...own, ...listNamed(request)], [])
+  const later = used
+    .flatMap((prefix) => listLaterGrants(request.name, prefix))
+    .filter(([from]) => includes(state.permissions, toPermission(from)))
+    .map(([, added]) => toPermission(added))
+  return subtract([...state.permissions, ...own, ...later, ...listNamed(request)], [])
 }
 
 /**
