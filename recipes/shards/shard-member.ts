@@ -15,6 +15,7 @@
  */
 
 import { compare, type Op, op, type Timer } from '../../client/index.js'
+import type { WaitingKey } from '../../client/internal.js'
 import { commit } from '../core/commits/commit.js'
 import { nestOps } from '../core/commits/nest-ops.js'
 import type { Session } from '../core/session/session.js'
@@ -38,6 +39,7 @@ export class ShardMember {
   readonly #ended = new Set<OwnedShard>()
   #changed = Promise.withResolvers<void>()
   #settleTimer: Timer | undefined
+  #waitingKey: WaitingKey | undefined
   #isLeaving = false
 
   /** @param formerLease of this instance's last session. Its place goes to this one, so no share changes. */
@@ -46,7 +48,9 @@ export class ShardMember {
     this.#deps = deps
     this.#view = view
     this.#formerLease = formerLease
+    this.#markWaiting()
     session.onLost((error) => {
+      this.#waitingKey?.end()
       this.#settleTimer?.cancel()
       for (const owned of this.owned.values()) owned.lose(error.reason, error)
       this.#changed.resolve()
@@ -99,6 +103,17 @@ export class ShardMember {
     this.#changed.resolve()
   }
 
+  /** In a long block of the event loop, the renewal thread deletes the member, so free shards go to others. */
+  #markWaiting(): void {
+    this.#waitingKey?.end()
+    this.#waitingKey = this.session.waitingKeys?.add(this.#toMemberKey(this.session.id))
+    if (this.#waitingKey) this.#waitingKey.onWithdrawn = () => this.#markWaiting()
+  }
+
+  #toMemberKey(lease: bigint): string {
+    return this.#view.keys.toKey('members', lease.toString(16))
+  }
+
   #updateShard(shard: string): void {
     const owner = this.#view.owners.get(shard)
     const known = this.owned.get(shard)
@@ -142,18 +157,17 @@ export class ShardMember {
   /** Deletions go first and alone, since a full store accepts only those. */
   #listWrites(): Op[] {
     const [{ keys, members }, { id: lease, owner }] = [this.#view, this.session]
-    const toMemberKey = (id: bigint) => keys.toKey('members', id.toString(16))
     const deletions: Op[] = this.#ended
       .values()
       .take(BATCH_SIZE)
       .map((owned) => op.txn({ compare: owned.guard(), success: [op.delete(owned.key)] }))
       .toArray()
-    if (this.#isLeaving && members.has(lease)) deletions.push(op.delete(toMemberKey(lease)))
+    if (this.#isLeaving && members.has(lease)) deletions.push(op.delete(this.#toMemberKey(lease)))
     if (this.#isLeaving || deletions.length > 0) return deletions
     if (!members.has(lease)) {
       const former =
-        this.#formerLease === undefined ? [] : [op.delete(toMemberKey(this.#formerLease))]
-      return [...former, op.put(toMemberKey(lease), owner, { lease })]
+        this.#formerLease === undefined ? [] : [op.delete(this.#toMemberKey(this.#formerLease))]
+      return [...former, op.put(this.#toMemberKey(lease), owner, { lease })]
     }
     return chooseFree(this.#view, lease)
       .slice(0, BATCH_SIZE)

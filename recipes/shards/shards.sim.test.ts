@@ -143,6 +143,21 @@ test('a closing instance stops its server only after its shards', async () => {
   expect(events).toEqual(['callback ends', 'server stops'])
 })
 
+test('an instance whose event loop is blocked keeps its shards, and delays no others', async () => {
+  const first = await startWith(toNames(3))
+  const second = start('b', () => {})
+  await sim.until('its share', () => second.terms.length === 1)
+  const blocked = sim.block(first.worker, 40_000)
+  const owners = second.sleep(10_000).then(async () => {
+    await second.shards.add(toNames(4, 'new'))
+    await second.sleep(1_000)
+    return (await second.shards.list()).map(({ owner }) => owner).sort()
+  })
+  await blocked
+  expect((await owners).join('')).toBe('aabbbbb')
+  await sim.until('even shares', () => first.terms.length === 4)
+})
+
 test.each(['owners/t0', 'members/', ''])(
   'the set recovers from the deletion of %p',
   async (key) => {
