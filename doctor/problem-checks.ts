@@ -6,11 +6,13 @@ import { spellPath } from '../recipes/inspect/catalog.js'
 import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
 import { readProblems, type SharedProblem } from '../recipes/inspect/problems.js'
 import { Reader } from '../recipes/inspect/reader.js'
-import { countOf, formatSpan } from '../recipes/inspect/wording.js'
-import type { Finding } from './report.js'
+import { countOf, formatSpan, SHARD_PROBLEMS } from '../recipes/inspect/wording.js'
+import type { Finding, Verdict } from './report.js'
 
-/** A leader's callback counts as failing from this many failures in a row. */
-const LEADER_FAILURES_MIN = 3
+type Reported = Omit<SharedProblem, 'name' | 'service'>
+
+/** The callback of a leader or a shard counts as failing from this many failures in a row. */
+const FAILURES_MIN = 3
 /** How long a new instance may take to pass its health check, beyond the check's own limit. */
 const START_MS_MAX = 45_000
 const REFUSED = 'Fix the cause. The instance keeps trying.'
@@ -24,13 +26,17 @@ const TEXTS: Record<Problem['kind'], readonly [Finding['severity'], string, stri
     'cannot campaign',
     'Fix the cause. If a callback does not stop, restart its instance.',
   ],
-  shard: ['error', 'failing', "Read the stack in 'conclave shards <set>', and fix the cause."],
+  shard: [
+    'error',
+    SHARD_PROBLEMS.shard,
+    "Read the stack in 'conclave shards <set>', and fix the cause.",
+  ],
   handover: [
     'error',
-    'does not stop',
+    SHARD_PROBLEMS.handover,
     'Restart its instance, and make the callback obey its signal.',
   ],
-  shards: ['error', 'cannot take shards', REFUSED],
+  shards: ['error', SHARD_PROBLEMS.shards, REFUSED],
   jobs: ['error', 'cannot run its jobs', REFUSED],
   consumer: ['error', 'cannot consume', REFUSED],
   registration: ['error', 'cannot register', REFUSED],
@@ -44,7 +50,7 @@ const TEXTS: Record<Problem['kind'], readonly [Finding['severity'], string, stri
   subscription: ['warning', 'subscriber is behind', 'Look at its handler or loop.'],
 }
 
-/** Checks the elections, or all other work of services. @throws {ConclaveError} */
+/** Checks the elections, or the other work of services besides shards. @throws {ConclaveError} */
 export async function checkProblems(
   { client, prefix }: Inspector,
   check: 'leaders' | 'services',
@@ -55,28 +61,31 @@ export async function checkProblems(
   const root = `${reader.coordinatorKeys.leaders}/`
   const all = page.after === undefined ? await readProblems(reader) : []
   const findings = all
+    .filter(({ kind }) => !Object.hasOwn(SHARD_PROBLEMS, kind))
     .filter(({ kind }) => (kind === 'leader' || kind === 'election') === (check === 'leaders'))
     .filter((one) => isLasting(one, nowMs))
     .map((one): Finding => {
-      const [severity, problem, remedy] = TEXTS[one.kind]
       const subject = check === 'leaders' ? spellPath(one.name.slice(root.length)) : one.service
-      return { check, severity, subject, problem, detail: describe(one, nowMs), remedy }
+      return { check, subject, ...toVerdict(one, `'${spellPath(one.name)}'`, nowMs) }
     })
   return { findings, isPartial: reader.isPartial }
 }
 
-function isLasting({ kind, count, sinceMs }: SharedProblem, nowMs: number): boolean {
+/** Whether a problem is more than a passing failure. */
+export function isLasting({ kind, count, sinceMs }: Reported, nowMs: number): boolean {
   if (kind === 'starting') return nowMs - sinceMs > START_MS_MAX
-  return kind !== 'leader' || count >= LEADER_FAILURES_MIN
+  return (kind !== 'leader' && kind !== 'shard') || count >= FAILURES_MIN
 }
 
-function describe(problem: SharedProblem, nowMs: number): string {
-  const { kind, name, failure, count, instance, instances, sinceMs } = problem
+/** Describes a problem. @param names the work that has it, in quotes. */
+export function toVerdict(reported: Reported, names: string, nowMs: number): Verdict {
+  const { kind, failure, count, instance, instances, sinceMs } = reported
+  const [severity, problem, remedy] = TEXTS[kind]
   const where = instances > 1 ? `${instance} and ${countOf(instances - 1, 'other')}` : instance
   const span = formatSpan(nowMs - sinceMs)
   const what =
     kind === 'leader'
       ? `Its callback has thrown ${count} times in ${span}`
-      : `'${spellPath(name)}', for ${span}`
-  return `${what}, on ${where}: ${formatFailure(failure)}`
+      : `${names}, for ${span}`
+  return { severity, problem, detail: `${what}, on ${where}: ${formatFailure(failure)}`, remedy }
 }

@@ -1,4 +1,4 @@
-/** Checks jobs, queues, topics, locks, leaders, services and lost work, one page at a time. */
+/** Checks jobs, queues, topics, locks, leaders, shards, services and lost work, one page at a time. */
 
 import type { InspectListOptions, Inspector } from '../recipes/inspect/inspector.js'
 import { Reader } from '../recipes/inspect/reader.js'
@@ -10,6 +10,7 @@ import { checkLosses } from './losses.js'
 import { checkProblems } from './problem-checks.js'
 import type { Finding, RECIPE_CHECKS, Verdict } from './report.js'
 import { checkServices } from './service-checks.js'
+import { checkShards } from './shard-checks.js'
 import { checkTopics } from './topic-checks.js'
 
 const OLD_ITEM_MS = 5 * 60_000
@@ -40,6 +41,7 @@ export async function checkRecipes(
   if (check === 'jobs') return judge(await inspector.jobs(page), findJobProblems)
   if (check === 'queues') return judge(await inspector.queues(page), findQueueProblems)
   if (check === 'topics') return checkTopics(inspector, page)
+  if (check === 'shards') return checkShards(inspector, page, nowMs)
   if (check === 'services' || check === 'leaders') {
     const own =
       check === 'services'

@@ -23,6 +23,7 @@ export const RECIPE_CHECKS = [
   'topics',
   'locks',
   'leaders',
+  'shards',
   'services',
   'losses',
 ] as const
@@ -37,7 +38,7 @@ export interface Finding {
   readonly check: CheckName
   /** `error`: act now. `warning`: act soon. `note`: may be intended. */
   readonly severity: (typeof SEVERITIES)[number]
-  /** `cluster`, or the name of a member, endpoint, flag, service, job, queue, topic or lock. */
+  /** `cluster`, or the name of a member, endpoint, flag, service, job, queue, topic, lock or set of shards. */
   readonly subject: string
   /** A few words, such as `late by 5m`. */
   readonly problem: string

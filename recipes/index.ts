@@ -100,6 +100,10 @@ export type {
   QueueStats,
   QueueSummary,
   ServiceSummary,
+  ShardProblem,
+  ShardSetSummary,
+  ShardSummary,
+  ShardsPage,
   ShownValue,
 } from './inspect/summaries.js'
 export { Election, type ElectionValue, Leadership } from './leadership/election.js'

@@ -3,7 +3,7 @@
 import type { Command, Option } from 'commander'
 
 /** Names that an `Inspector` lists. */
-export type RecipeKind = 'lock' | 'leader' | 'service' | 'group' | 'job' | 'queue'
+export type RecipeKind = 'lock' | 'leader' | 'set' | 'service' | 'group' | 'job' | 'queue'
 
 /** Values that the cluster lists. */
 export type LiveKind = 'key' | 'lease' | 'member' | 'user' | 'role' | RecipeKind
@@ -36,6 +36,7 @@ const PLACEHOLDERS = new Map<string, ValueKind>([
   ['locks release', 'lock'],
   ['locks lock', 'lock'],
   ['leaders leader', 'leader'],
+  ['shards set', 'set'],
   ['services export', 'service'],
   ['cron group', 'group'],
   ['cron job', 'job'],

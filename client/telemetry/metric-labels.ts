@@ -3,7 +3,7 @@
 import type { Attributes } from '@opentelemetry/api'
 import type { ActivitySubject } from './recipe-observer.js'
 
-/** Upper bound on the elections, on the handlers and on the queues that get their own series. */
+/** Upper bound on the elections, sets of shards, handlers and queues, each, that get their own series. */
 export const NAMES_MAX = 200
 
 /** Stands for all further names. */
@@ -13,6 +13,7 @@ const OTHER = '_other'
 export class MetricLabels {
   readonly #locks = new Map<string, Attributes>()
   readonly #elections = new Map<string, Attributes>()
+  readonly #sets = new Map<string, Attributes>()
   readonly #jobs = new Map<string, Attributes>()
   readonly #queues = new Map<string, Attributes>()
 
@@ -33,6 +34,10 @@ export class MetricLabels {
 
   ofElection(name: string): Attributes {
     return intern(this.#elections, { 'conclave.election.name': name })
+  }
+
+  ofShards(name: string): Attributes {
+    return intern(this.#sets, { 'conclave.shards.name': name })
   }
 
   ofJob(group: string, handler: string): Attributes {

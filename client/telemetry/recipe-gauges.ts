@@ -1,4 +1,4 @@
-/** Observable gauges for what has not ended yet: held locks, leaders, overdue jobs and queues. */
+/** Observable gauges for what has not ended yet: held locks, leaders, shards, overdue jobs and queues. */
 
 import type { Attributes, BatchObservableResult, Meter, ObservableGauge } from '@opentelemetry/api'
 import type { Clock } from '../host/clock.js'
@@ -104,6 +104,15 @@ export class RecipeGauges {
       readings.raise(this.#gauges.candidate, labels, 1)
       return readings.raise(this.#gauges.working, labels, Number((await source.read()).isWorking))
     }
+    if (source.type === 'shards') {
+      const [labels, { owned, size, unowned }] = [
+        this.#labels.ofShards(source.name),
+        await source.read(),
+      ]
+      readings.add(this.#gauges.shardsOwned, labels, owned)
+      readings.add(this.#gauges.shardsSize, labels, size)
+      return readings.add(this.#gauges.shardsUnowned, labels, unowned)
+    }
     // A consumer's reading includes the depth, which must not be added twice.
     if (source.type === 'producer' && this.#sources.has(`consumer ${source.name}`)) return
     const labels = this.#labels.ofQueue(source.name)
@@ -172,6 +181,13 @@ function createGauges(meter: Meter) {
       'leader.working',
       '{term}',
       '1 while a leader selector leads. After a failure, a term counts only after a minute.',
+    ),
+    shardsOwned: gauge('shards.owned', '{shard}', 'Shards of a set that this process owns.'),
+    shardsSize: gauge('shards.size', '{shard}', 'Shards of a set. Aggregate with max.'),
+    shardsUnowned: gauge(
+      'shards.unowned',
+      '{shard}',
+      'Shards without an owner. Aggregate with max.',
     ),
     successTime: gauge(
       'job.success.time',

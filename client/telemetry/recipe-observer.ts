@@ -90,6 +90,7 @@ export type StateSource = { readonly name: string; isClosed(): boolean } & (
     }
   | { readonly type: 'successes'; read(): Promise<readonly JobSuccess[]> }
   | { readonly type: 'election'; read(): Promise<{ readonly isWorking: boolean }> }
+  | { readonly type: 'shards'; read(): Promise<Record<'owned' | 'size' | 'unowned', number>> }
   | { readonly type: 'consumer' | 'producer'; read(): Promise<QueueReading | undefined> }
 )
 

@@ -21,6 +21,7 @@ export const queries = {
   checkQueues: checkPage('queues'),
   checkLocks: checkPage('locks'),
   checkLeaders: checkPage('leaders'),
+  checkShards: checkPage('shards'),
   checkServices: checkPage('services'),
   checkLosses: checkPage('losses'),
 

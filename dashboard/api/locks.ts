@@ -1,4 +1,4 @@
-/** Queries and actions for locks and leaders. */
+/** Queries and actions for locks, leaders and shards. */
 
 import { ConclaveError } from '../../client/index.js'
 import { hasCode } from '../../recipes/core/errors.js'
@@ -12,6 +12,12 @@ export const queries = {
   locks: (context: Context, params: Params) => context.inspector.locks(toPage(context, params)),
 
   leaders: (context: Context, params: Params) => context.inspector.leaders(toPage(context, params)),
+
+  shardSets: (context: Context, params: Params) =>
+    context.inspector.shardSets(toPage(context, params)),
+
+  shards: (context: Context, params: Params) =>
+    context.inspector.shards(params.text('name'), toPage(context, params)),
 
   /** A lock, or with `isLeader` an election. `held` is absent if it is free. */
   async lock(context: Context, params: Params) {

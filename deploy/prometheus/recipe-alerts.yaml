@@ -73,6 +73,14 @@ groups:
           summary: "The election {{ $labels.conclave_election_name }} has candidates, but has had no working leader for 5 minutes"
           description: Read the last error with "conclave leaders", and fix the cause.
 
+      - alert: ConclaveShardsWithoutOwner
+        expr: max by (conclave_shards_name) (conclave_shards_unowned) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The set {{ $labels.conclave_shards_name }} has had shards without an owner for a minute"
+          description: Read "conclave shards" and "conclave doctor". Restart an instance that takes no shards.
+
       - alert: ConclaveDeadLetters
         expr: max by (conclave_queue_name) (conclave_queue_dead) > 0
         for: 1m

@@ -15,11 +15,19 @@ export function toProblemFolder(scope: string): string {
   return `${scope}/@problems/`
 }
 
-/** Returns the value to store; empty without problems. */
+/** Returns the value to store; empty without problems. Many of one kind do not push out other kinds. */
 export function encodeProblems(problems: readonly Problem[]): string {
-  return problems.length === 0
+  const kinds = Map.groupBy(
+    problems.toSorted((a, b) => b.count - a.count),
+    ({ kind }) => kind,
+  )
+  const ranked = [...kinds.values()]
+    .flatMap((same) => [...same.entries()])
+    .sort(([a], [b]) => a - b)
+  const kept = new Set(ranked.slice(0, PROBLEMS_MAX).map(([, problem]) => problem))
+  return kept.size === 0
     ? ''
-    : JSON.stringify(problems.slice(0, PROBLEMS_MAX).map(markHidden))
+    : JSON.stringify(problems.filter((one) => kept.has(one)).map(markHidden))
 }
 
 /** Leaves out what this version does not understand. */

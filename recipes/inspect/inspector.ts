@@ -1,4 +1,4 @@
-/** The read model for programs and the `conclave` command: locks, leaders, services, jobs, queues. */
+/** The read model for programs and the `conclave` command: locks, leaders, shards, services, jobs, queues. */
 
 import type { Keyspace, RequestOptions } from '../../client/index.js'
 import {
@@ -30,6 +30,7 @@ import { readStats } from './queue/stats.js'
 import { QueueReader } from './queues.js'
 import { Reader } from './reader.js'
 import { ServiceReader } from './services.js'
+import { listShardSets, listShards } from './shards.js'
 import type {
   Contender,
   CronGroupSummary,
@@ -45,6 +46,8 @@ import type {
   QueueStats,
   QueueSummary,
   ServiceSummary,
+  ShardSetSummary,
+  ShardsPage,
   ShownValue,
 } from './summaries.js'
 
@@ -90,7 +93,7 @@ const LIMIT = 50
 const LIMIT_MAX = 1_000
 
 /**
- * Reads locks, leaders, services, jobs and queues. Lists have the recipes of Coordinators first,
+ * Reads locks, leaders, shards, services, jobs and queues. Lists have the recipes of Coordinators first,
  * then those made without one, and leave out keys that the user may not read. It holds nothing, and
  * needs no `close()`.
  *
@@ -160,6 +163,17 @@ export class Inspector {
   /** Returns the leader and the other candidates of an election. */
   async leader(name: string, options: InspectOptions = {}): Promise<LockSummary> {
     return readElection(this.#read(name, options), name)
+  }
+
+  /** Lists the sets of shards with the share of each instance. Large sets make a page shorter. */
+  shardSets(options: InspectListOptions = {}): Promise<InspectorPage<ShardSetSummary>> {
+    return this.#list(options, listShardSets)
+  }
+
+  /** Lists the shards of a set by name, with their owners. `filter` also compares the owner. */
+  async shards(set: string, options: InspectListOptions = {}): Promise<ShardsPage> {
+    checkNotEmpty(set, 'set')
+    return this.#list(options, (reader, slice) => listShards(reader, set, slice))
   }
 
   /**

@@ -65,8 +65,9 @@ export async function* searchLocks(reader: Reader, after: string | undefined) {
 
 function recognizeLock(key: LeasedKey): string | undefined {
   const path = findContenderPath(key)
-  // The consumers of a queue and the participants of a double barrier have such keys too.
-  if (path === undefined || /\/(live\/consumer|waiters)$/.test(path)) return undefined
+  // The consumers of a queue, and the members of a double barrier or a set of shards, have such keys too.
+  const others = /\/(live\/consumer|waiters|shards\/[^/]+\/[^/]+\/members)$/
+  if (path === undefined || others.test(path)) return undefined
   return path.replace(/(?<=.)\/(read|write|permits)$/s, '')
 }
 

@@ -75,6 +75,36 @@ export interface FailingWork {
   readonly atMs: number
 }
 
+/** A set of shards. Its `name` is `<service>/<name>`, and `path` the prefix of its keys. */
+export interface ShardSetSummary extends Pick<LockSummary, 'name' | 'path'> {
+  /** Number of its shards, and of those without an owner. */
+  readonly size: number
+  readonly unowned: number
+  /** Number of shards for each instance that runs the set. */
+  readonly shares: readonly { readonly instance: string; readonly shards: number }[]
+  /** The latest first. Each instance reports at most 20. */
+  readonly problems: readonly ShardProblem[]
+}
+
+/** A callback throws (`shard`) or does not stop (`handover`), or the cluster refuses an instance (`shards`). */
+export interface ShardProblem extends FailingWork {
+  readonly kind: 'shard' | 'handover' | 'shards'
+  /** Undefined for a problem of the whole set. */
+  readonly shard: string | undefined
+}
+
+/** A shard. `owner` is a Coordinator's instance. */
+export interface ShardSummary {
+  readonly name: string
+  readonly owner: string | undefined
+  readonly fencingToken: number | undefined
+}
+
+/** One page of the shards of a set. */
+export interface ShardsPage extends InspectorPage<ShardSummary> {
+  readonly set: ShardSetSummary
+}
+
 /** A service that is registered, or that a Coordinator has recorded. */
 export interface ServiceSummary {
   readonly name: string

@@ -4,7 +4,7 @@ import { DROP_CAUSES, type DroppedTicks } from '../cron/store/dropped-ticks.js'
 import type { RunRecord } from '../cron/store/records.js'
 import { isNamedAsRepair } from '../cron/store/rows.js'
 import type { QueueLimits } from '../queue/store/limits.js'
-import type { Contender, JobSummary } from './summaries.js'
+import type { Contender, JobSummary, ShardSetSummary } from './summaries.js'
 
 const UNITS = [
   ['d', 86_400],
@@ -80,6 +80,19 @@ export function warnIfSkipped({ job: { overlap }, running }: JobSummary): string
   return [
     'A run is still active, so this one is likely to be skipped. Try again when it has ended.',
   ]
+}
+
+/** A few words for each kind of problem of a set of shards. */
+export const SHARD_PROBLEMS = {
+  shard: 'failing',
+  handover: 'does not stop',
+  shards: 'cannot take shards',
+} as const
+
+/** Formats the smallest and the largest share of a set, such as `3 to 4`. Empty without instances. */
+export function formatShares({ shares }: Pick<ShardSetSummary, 'shares'>): string {
+  const sizes = shares.map(({ shards }) => shards).sort((a, b) => a - b)
+  return [...new Set([sizes[0], sizes.at(-1)])].join(' to ')
 }
 
 /** Describes the limits of a queue, such as `10 at a time, 5 per 1s`. */

@@ -2,11 +2,13 @@
  * The keys of a set of shards, under `<prefix>/shards/<service>/<set>`.
  *
  *     <path>/added                 written by each transaction that adds shards
+ *     <path>/left                  when an instance last closed, for `doctor`
  *     <path>/shards/<shard>        exists from `add` until `remove`
  *     <path>/owners/<shard>        on the owner's lease; its create revision is the fencing token
  *     <path>/members/<lease id>    on the lease of an instance that takes shards
  *
- * The value of an owner or a member is the name of its instance. The other values are empty.
+ * The value of an owner or a member is the name of its instance. The other values are the time
+ * of their write, in milliseconds since 1970, since etcd does not record it.
  */
 
 import { describeValue, invalidArgument } from '../../client/internal.js'
@@ -26,10 +28,12 @@ export class ShardKeys {
   /** Covers all keys of the set. */
   readonly prefix: string
   readonly added: string
+  readonly left: string
 
   constructor(path: string) {
     this.prefix = `${path}/`
     this.added = `${path}/added`
+    this.left = `${path}/left`
   }
 
   toRange(folder: ShardFolder): { readonly prefix: string } {

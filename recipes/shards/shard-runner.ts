@@ -1,6 +1,6 @@
 /** Keeps an instance in a set through all its sessions, until its coordinator closes. */
 
-import { runInCleanContext, toError } from '../../client/internal.js'
+import { recipeTelemetry, runInCleanContext, toError } from '../../client/internal.js'
 import { STOP_TIMEOUT_MS } from '../core/callbacks/callback.js'
 import { isTransient, LostError } from '../core/errors.js'
 import type { FailureReporter } from '../core/failure-reporter.js'
@@ -79,6 +79,7 @@ export class ShardRunner {
   }
 
   #update(): void {
+    this.#track()
     const changed = this.#changed!
     this.#changed = undefined
     for (const shard of changed)
@@ -86,11 +87,29 @@ export class ShardRunner {
     this.#member?.update(changed)
   }
 
+  /** Repeated, since an observer may be added at any time. */
+  #track(): void {
+    const view = this.#view
+    recipeTelemetry.observer?.track({
+      type: 'shards',
+      name: this.#deps.scope.name,
+      isClosed: () => this.#leaving.signal.aborted || this.#deps.scope.client.closed,
+      read: async () => {
+        const terms = [...(this.#member?.owned.values() ?? [])].filter(({ term }) => term)
+        return { owned: terms.length, size: view.shards.size, unowned: view.free.size }
+      },
+    })
+  }
+
   /** Resolves when the callbacks have ended, and the cluster has had its time to confirm the hand-over. */
   async #handOver(): Promise<void> {
     this.#leaving.abort()
     this.#member?.leave()
     await Promise.all(this.#deps.callbacks.values())
-    await waitAtMost(this.#deps.scope.client, this.#running, RESPONSE_MS)
+    const [{ client }, { keys, shards }] = [this.#deps.scope, this.#view]
+    const noteTime = () =>
+      client.kv.put(keys.left, String(client.clock.wall()), { timeoutMs: RESPONSE_MS })
+    const noted = shards.size > 0 && this.#member?.session.alive && noteTime().catch(() => {})
+    await waitAtMost(client, Promise.all([this.#running, noted]), RESPONSE_MS)
   }
 }

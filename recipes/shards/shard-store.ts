@@ -109,7 +109,7 @@ class Batches {
       if (change === 'add') this.#checkSize(size + missing.length)
       const writes =
         change === 'add'
-          ? [...missing, added].map((key) => op.put(key, ''))
+          ? [...missing, added].map((key) => op.put(key, String(client.clock.wall())))
           : present.map((key) => op.delete(key))
       const txn = client
         .txn()

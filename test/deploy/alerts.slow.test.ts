@@ -146,6 +146,7 @@ const RECIPE_INPUTS: Record<string, Input[]> = {
     ['conclave_leader_working{instance="a"}', '1x9 0x10', '0x20'],
     ['conclave_leader_working{instance="b"}', '_x10 1x10', '0x20'],
   ],
+  ConclaveShardsWithoutOwner: [['conclave_shards_unowned{}', '0x18 3 0', '0x10 3x9']],
   ConclaveDeadLetters: [['conclave_queue_dead{}', '2x10 0x9', '0x10 1x9']],
 }
 

@@ -212,6 +212,7 @@ test('the alerts use only metrics and labels that are emitted', async () => {
   await sim.settle(app.schedule('tick', '* * * * * *', () => {}))
   app.queue('mails').consume(never)
   app.lead('outbox', never)
+  app.shards('tenants').run(never)
   await sim.run(2_500)
   // How OpenTelemetry's exporters translate names for Prometheus. Some also add the unit.
   const translate = (name: string) => name.replaceAll('.', '_')
@@ -288,4 +289,20 @@ test('a leader that keeps throwing is a candidate that does not work', async () 
   expect(await read()).toEqual([1, 1])
   await sim.settle(selector.close())
   expect(await read()).toEqual([0, 0])
+})
+
+test('a set of shards has one series for its size, the share and the shards without an owner', async () => {
+  const [a, b] = [sim.createInstance('a'), sim.createInstance('b')]
+  const read = async () =>
+    (await Promise.all(['size', 'owned', 'unowned'].map((one) => gauge(`shards.${one}`)))).flat()
+  await sim.settle(a.app.shards('tenants').add(['t1', 't2', 't3', 't4']))
+  for (const { app } of [a, b]) app.shards('tenants').run(() => {})
+  await sim.run(2_000)
+  expect(await read()).toEqual([4, 2, 0])
+  expect((await gauge('lock.held')).filter(Boolean)).toEqual([])
+  await sim.settle(b.app.close())
+  await sim.run(2_000)
+  expect(await read()).toEqual([4, 4, 0])
+  await sim.settle(a.app.close())
+  expect(await read()).toEqual([0, 0, 0])
 })

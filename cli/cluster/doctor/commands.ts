@@ -30,6 +30,7 @@ Checks:
   topics          a cursor is over 1000 messages behind, or its next message was dropped
   locks           held for 5 minutes, or ten times as long as usual while others wait
   leaders         callbacks that keep throwing or do not stop; candidates without a leader
+  shards          no owner for a minute; callbacks that keep throwing or do not stop
   services        a failing health check, an invalid configuration, a stalled subscriber;
                   a consumer, job or registration that the cluster refuses
   losses          work that a service has lost in the last hour

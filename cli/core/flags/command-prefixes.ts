@@ -15,6 +15,7 @@ const PRECEDENCE = [
 const LAST_CHOICES = [
   'cron leaders locks queue services',
   'certs credentials doctor init register',
+  'shards',
 ].map((names) => names.split(' '))
 
 /** Returns the subcommands that a word may mean: exactly one unless it is unknown or ambiguous. */

@@ -1,4 +1,4 @@
-/** Lists the names of locks, leaders, services, jobs and queues for completion. */
+/** Lists the names of locks, leaders, sets of shards, services, jobs and queues for completion. */
 
 import type { Client } from '../../../client/index.js'
 import { Inspector } from '../../../recipes/internal.js'
@@ -15,6 +15,7 @@ export async function listRecipeNames(
   const lists = {
     lock: () => inspector.locks(page),
     leader: () => inspector.leaders(page),
+    set: () => inspector.shardSets(page),
     service: () => inspector.services(page),
     group: () => inspector.cronGroups(page),
     job: () => inspector.jobs(page),

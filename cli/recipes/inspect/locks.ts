@@ -63,7 +63,11 @@ function listLeaders(inspection: Inspection, page: InspectorPage<LockSummary>): 
   return { ...view, lines: [...view.lines, ...page.items.flatMap(describeFailure)] }
 }
 
-function describeFailure({ name, failing }: LockSummary): string[] {
+/** Formats the last failure of a callback, with its stack. */
+export function describeFailure({
+  name,
+  failing,
+}: Pick<LockSummary, 'name' | 'failing'>): string[] {
   if (failing === undefined) return []
   const { count, instance, atMs, failure } = failing
   return [

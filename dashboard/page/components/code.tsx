@@ -8,7 +8,7 @@ import { formatCommand } from '../text/shell-words.js'
 import { Icon } from './icon.js'
 
 /** Commands that have the flag `--prefix` for the Coordinators' keys. */
-const RECIPE_COMMANDS = ['locks', 'leaders', 'services', 'cron', 'queue']
+const RECIPE_COMMANDS = ['locks', 'leaders', 'shards', 'services', 'cron', 'queue']
 const COMMANDS_WITH_PAST = [...RECIPE_COMMANDS, 'get']
 
 /** Several lines of text, such as a value, a stack trace or an example. */

@@ -4,9 +4,11 @@ export { escapeText } from '../../../client/host/text/escape-text.js'
 export {
   countOf,
   formatLimits,
+  formatShares,
   formatSince,
   formatSpan,
   formatWhen,
+  SHARD_PROBLEMS,
 } from '../../../recipes/inspect/wording.js'
 
 /** Formats a date and time in the visitor's zone, or in `timeZone`. */

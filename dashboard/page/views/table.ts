@@ -7,6 +7,7 @@ import { CronView } from './cron/cron-view.js'
 import { KeysView } from './keys/keys-view.js'
 import { LeasesView } from './keys/leases-view.js'
 import { LocksView } from './locks/locks-view.js'
+import { ShardsView } from './locks/shards-view.js'
 import { OverviewView } from './overview/overview-view.js'
 import { QueuesView } from './queues/queues-view.js'
 import { ServicesView } from './services/services-view.js'
@@ -32,6 +33,8 @@ export const VIEWS: readonly ViewEntry[] = [
     hasPast: true,
     routes: { locks: LocksView, leaders: LocksView },
   },
+
+  { id: 'shards', title: 'Shards', hasPast: true, routes: { shards: ShardsView } },
 
   { id: 'cron', title: 'Cron', hasPast: true, routes: { cron: CronView } },
 

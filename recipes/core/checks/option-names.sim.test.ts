@@ -145,12 +145,12 @@ function callsOn(
     'GroupMembership.members': (o) => group.members(o),
     httpCheck: (o) => recipes.httpCheck(o),
     Inspector: (o) => new recipes.Inspector(client, o),
+    'Inspector.shards': (o) => inspector.shards('a', o),
     'Inspector.item': (o) => inspector.item('a', 'b', o),
     ...Object.fromEntries([
-      ...(['locks', 'leaders', 'services', 'cronGroups', 'jobs', 'queues'] as const).map((name) => [
-        `Inspector.${name}`,
-        (o: Wrong) => inspector[name](o),
-      ]),
+      ...(
+        ['locks', 'leaders', 'shardSets', 'services', 'cronGroups', 'jobs', 'queues'] as const
+      ).map((name) => [`Inspector.${name}`, (o: Wrong) => inspector[name](o)]),
       ...INSPECTOR_METHODS.map((name) => [
         `Inspector.${name}`,
         (o: Wrong) => inspector[name]('a', o),

@@ -15,6 +15,7 @@ const inspect = (setUp: (s: Scene) => unknown) => async (s: Scene) => {
 
 const locks = inspect((s) => s.each((id) => s.other.app.lock(id)))
 const leader = inspect((s) => new Promise((resolve) => s.other.app.lead(s.name, resolve)))
+const shards = inspect((s) => s.other.app.shards(s.name).add(['acme']))
 const service = inspect((s) => s.other.app.register({ name: s.name, ...ADDRESS }))
 const items = inspect((s) => fill(s, { group: 'g' }))
 
@@ -44,6 +45,10 @@ export const INSPECTOR_ROWS = [
   ...rows('Inspector', 'reads timeoutMs', leader, {
     leaders: (one, c) => one.leaders(c.options),
     leader: (one, c) => one.leader(c.name, c.options),
+  }),
+  ...rows('Inspector', 'reads timeoutMs', shards, {
+    shardSets: (one, c) => one.shardSets(c.options),
+    shards: (one, c) => one.shards(c.name, c.options),
   }),
   ...rows('Inspector', 'reads timeoutMs', service, {
     services: (one, c) => one.services(c.options),

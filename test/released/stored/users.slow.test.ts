@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { waitForAbort } from '../../../recipes/core/retry/abort.js'
 import { toRowId } from '../../../recipes/cron/store/rows.js'
-import { Inspector, type RunContext } from '../../../recipes/index.js'
+import { Coordinator, Inspector, type RunContext } from '../../../recipes/index.js'
 import { cleanups } from '../../support/cleanups.js'
 import { connectPatiently } from '../../support/client/patient.js'
 import { sampleCases } from '../../support/depth.js'
@@ -57,6 +57,20 @@ describeReleased('a secured cluster', () => {
     await cron.resume({ job })
     await app.unschedule(job)
     expect(await cron.jobs()).toEqual([])
+  })
+
+  test('lets a service of the last release use shards once `credentials` has run again', async () => {
+    const { cluster } = await FolderCluster.load(LAST_RELEASE, 'role', (version, first) =>
+      first.run(version, 'credentials', 'orders', LONGEST_DAYS),
+    )
+    await cluster.restart('today')
+    await using client = connectPatiently({ env: cluster.readVariables('orders') })
+    await using app = new Coordinator({ service: 'orders', client })
+    const add = () => app.shards('tenants').add(['acme'])
+    await expect(add()).rejects.toMatchObject({ code: 'permission-denied' })
+    await cluster.run('today', 'credentials', 'orders')
+    await add()
+    expect((await client.kv.getAll('conclave/shards/')).count).toBeGreaterThan(0)
   })
 
   describe.each(sampleCases(listBothWays('0.4'), 1))('passes from %s to %s', (from, to) => {

@@ -1,5 +1,6 @@
 /** One lock or election: its holders, its waiters in order, and its earlier holders. */
 
+import type { FailingWork } from '../../../../recipes/inspect/summaries.js'
 import { MoreLink } from '../../components/abridged.js'
 import { Action } from '../../components/action.js'
 import { FailureReport } from '../../components/failure.js'
@@ -31,17 +32,7 @@ export function LockView({ name, isLeader }: { name: string; isLeader: boolean }
       <Loaded result={result}>
         {({ path }) => (
           <>
-            {failing && (
-              <Card title="Last failure">
-                <div class="padded">
-                  <p>
-                    {countOf(failing.count, 'failure')}, the last on{' '}
-                    <Name text={failing.instance} /> <When ms={failing.atMs} />.
-                  </p>
-                  <FailureReport failure={failing.failure} />
-                </div>
-              </Card>
-            )}
+            {failing && <LastFailure failing={failing} />}
             <Card title={isLeader ? 'Leader and candidates' : 'Holder and waiters'}>
               {held ? (
                 <Contenders lock={held} isLeader={isLeader} />
@@ -56,6 +47,21 @@ export function LockView({ name, isLeader }: { name: string; isLeader: boolean }
         )}
       </Loaded>
     </View>
+  )
+}
+
+/** The card with the last error of a callback. */
+export function LastFailure({ failing, of }: { failing: FailingWork; of?: string | undefined }) {
+  return (
+    <Card title="Last failure" aside={of && <Name text={of} />}>
+      <div class="padded">
+        <p>
+          {countOf(failing.count, 'failure')}, the last on <Name text={failing.instance} />{' '}
+          <When ms={failing.atMs} />.
+        </p>
+        <FailureReport failure={failing.failure} />
+      </div>
+    </Card>
   )
 }
 

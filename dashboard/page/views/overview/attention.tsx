@@ -16,6 +16,7 @@ const KINDS: Readonly<Record<string, { noun: string; view: string }>> = {
   queues: { noun: 'Queue', view: 'queues' },
   locks: { noun: 'Lock', view: 'locks' },
   leaders: { noun: 'Leader', view: 'leaders' },
+  shards: { noun: 'Shards', view: 'shards' },
   services: { noun: 'Service', view: 'services' },
   losses: { noun: 'Service', view: 'services' },
 }

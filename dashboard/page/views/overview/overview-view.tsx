@@ -20,6 +20,7 @@ export function OverviewView() {
     queues: useCheck('checkQueues'),
     locks: useCheck('checkLocks'),
     leaders: useCheck('checkLeaders', { pauseMs: REPORTS_PAUSE_MS }),
+    'sets of shards': useCheck('checkShards', { pauseMs: REPORTS_PAUSE_MS }),
     'running services': useCheck('checkInstances'),
     'known services': useCheck('checkServices', { pauseMs: REPORTS_PAUSE_MS }),
     services: useCheck('checkLosses', { pauseMs: REPORTS_PAUSE_MS }),

@@ -20,7 +20,7 @@ export type Check = ReturnType<typeof useCheck>
 
 /** Runs a check while the component is shown. */
 export function useCheck(
-  name: `check${'Jobs' | 'Queues' | 'Locks' | 'Leaders' | 'Instances' | 'Services' | 'Losses'}`,
+  name: `check${'Jobs' | 'Queues' | 'Locks' | 'Leaders' | 'Shards' | 'Instances' | 'Services' | 'Losses'}`,
   options: { pauseMs?: number } = {},
 ) {
   const { data: first, error } = useQuery(name, {}, options)

@@ -44,6 +44,13 @@ export const SERVICE_SCENARIOS: Scenarios = {
       })
     await app.close({ timeoutMs: 1_000 })
   },
+  async 'coordinator: add, list and remove shards'({ user, name }) {
+    await using app = new Coordinator({ service: 'service', prefix: name, client: user })
+    const tenants = app.shards('tenants')
+    await tenants.add(['acme'])
+    expect(await tenants.list()).toMatchObject([{ shard: 'acme' }])
+    await tenants.remove(['acme'])
+  },
   async 'persistent-node: keep a key'({ user, root, name }) {
     for (const mode of ['ephemeral', 'persistent'] as const) {
       const node = new PersistentNode<number>(user, name, 1, { mode })
