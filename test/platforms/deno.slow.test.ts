@@ -44,11 +44,11 @@ describeWithTools({ deno: deno.program }, 'with Deno', () => {
       await app.shards('s').add(['a'])
       app.shards('s').run(() => {})
       const owned = await app.fetch('http://echo', { method: 'POST', body: 'too', shard: { of: 's', name: 'a' } })
-      console.log(await response.text(), owned.status, await owned.text())
+      console.log(await response.text(), owned.statusText, await owned.text())
       process.exit()`
     const options = { env: { ...process.env, DENO_NO_UPDATE_CHECK: '1' }, timeout: 60_000 }
     expect(`${execFileSync(deno.program, ['eval', '--no-lock', program], options)}`).toBe(
-      'ok 200 too\n',
+      'ok OK too\n',
     )
   })
 })
