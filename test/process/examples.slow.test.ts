@@ -65,6 +65,13 @@ const EXAMPLES: Record<string, Example> = {
     ],
     stderr: SILENT,
   },
+  shop: {
+    shows: 'tenants, seat holds and a canary go through a deploy and a kill',
+    stdout: [
+      /no request failed, no tenant had two owners\n.*are killed\nTenants: worker-v2-b has 6\n/,
+      /has outlived its process.*\n\d+ seats sold, none twice.*\nThe canary priced \d+%/,
+    ],
+  },
   stm: {
     shows: 'concurrent transfers conflict, but the total stays the same',
     stdout: [
@@ -128,6 +135,6 @@ test('with-etcd: says how to install etcd if it cannot find it', async () => {
 test('each example that the manual lists exists', async () => {
   const names = (await runExample('--help')).stdout.split(/[,\s]+/)
   const listed = readFileSync('docs/reference/examples.md', 'utf8').match(/(?<=^\| \[`)[\w-]+/gm)!
-  expect(listed).toHaveLength(13)
+  expect(listed).toHaveLength(14)
   expect(names).toEqual(expect.arrayContaining([...listed]))
 })
