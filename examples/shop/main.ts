@@ -127,6 +127,8 @@ async function runTrial(app: Coordinator, database: Database, instances: Instanc
   const share = [...bought.values()].filter((price) => price === '55').length / bought.size
   assert.ok(share > 0.01 && share < 0.25, `The canary has a share of ${share}`)
   console.log(`The canary priced ${Math.round(share * 100)}% of the sales`)
+  // The worker needs the database until it has stopped.
+  instances.signal('worker-v2-b', 'SIGTERM')
 }
 
 async function waitUntil(goal: string, isReached: () => boolean | Promise<boolean>): Promise<void> {

@@ -1,7 +1,13 @@
 /** Finds the owner of a shard for one call, and waits while the shard moves. */
 
 import { type Clock, ConclaveError } from '../../client/index.js'
-import { checkObject, checkOptions, getRunningClock, messageOf } from '../../client/internal.js'
+import {
+  checkObject,
+  checkOptions,
+  computeBackoffMs,
+  getRunningClock,
+  messageOf,
+} from '../../client/internal.js'
 import { hasCode, isTransient } from '../core/errors.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import type { HttpServices } from '../registry/http-services.js'
@@ -16,8 +22,7 @@ import {
 import type { Service } from '../registry/service.js'
 import { checkShardName } from '../shards/keys.js'
 import { decodeName, encodeName, type Name } from './keys.js'
-import type { Route } from './service-lookup.js'
-import type { OpenView } from './shard-views.js'
+import type { OpenView, ShardViews } from './shard-views.js'
 
 /** A shard of the service that is called. */
 export interface ShardAddress {
@@ -26,9 +31,15 @@ export interface ShardAddress {
   readonly name: string
 }
 
+/** How a call chooses its instance, from its checked options. */
+export interface Route extends Pick<PickerOptions, 'getKey' | 'prefer'> {
+  readonly waitMs: number
+  readonly shard: ShardAddress | undefined
+  readonly views: ShardViews
+}
+
 /** Bounds of the delay before the same owner is tried again, in milliseconds. */
-const BACKOFF_MS_MIN = 5
-const BACKOFF_MS_MAX = 250
+const BACKOFF = { minMs: 5, maxMs: 250 }
 /** Interval at which a waiting call uses its views, so that they stay open, in milliseconds. */
 const REFRESH_MS = 1_000
 
@@ -60,7 +71,7 @@ export class OwnerPicker {
   readonly #startMs: number
   #options: PickerOptions & Route
   #triedToken: number | undefined
-  #backoffMs = BACKOFF_MS_MIN
+  #repeats = 0
   #cause: Error | undefined
 
   constructor(services: HttpServices, options: PickerOptions & Route) {
@@ -97,9 +108,9 @@ export class OwnerPicker {
       }
       const leftMs = this.#startMs + waitMs - this.#clock.now()
       if (leftMs <= 0) throw this.#createError(found)
-      const idleMs = service ? REFRESH_MS : BACKOFF_MS_MAX
-      await this.#waitForChange(service, Math.min(leftMs, instance ? this.#backoffMs : idleMs))
-      if (instance) this.#backoffMs = Math.min(this.#backoffMs * 2, BACKOFF_MS_MAX)
+      const idleMs = service ? REFRESH_MS : BACKOFF.maxMs
+      const delayMs = instance ? computeBackoffMs(BACKOFF, this.#repeats++) : idleMs
+      await this.#waitForChange(service, Math.min(leftMs, delayMs))
     }
   }
 

@@ -11,17 +11,12 @@ import { checkSegment } from '../core/checks/names.js'
 import { runWait } from '../core/waiting/wait-context.js'
 import { HttpServices } from '../registry/http-services.js'
 import { hostPort, type Instance } from '../registry/instance.js'
-import {
-  InstancePicker,
-  LOAD_MS,
-  type PickerOptions,
-  type Target,
-} from '../registry/instance-picker.js'
+import { InstancePicker, LOAD_MS, type Target } from '../registry/instance-picker.js'
 import { checkPreferences, type Preferences } from '../registry/preferences.js'
 import type { Registry } from '../registry/registry.js'
 import type { Service } from '../registry/service.js'
 import type { DiscoveryOptions } from './options.js'
-import { checkShardAddress, OwnerPicker, type ShardAddress } from './owner-picker.js'
+import { checkShardAddress, OwnerPicker, type Route, type ShardAddress } from './owner-picker.js'
 import { ShardViews } from './shard-views.js'
 
 /** How `Coordinator.fetch` and `Coordinator.resolve` choose an instance. */
@@ -42,13 +37,6 @@ export interface RouteOptions {
 /** Options for `Coordinator.resolve`. */
 export interface ResolveOptions extends RouteOptions {
   readonly signal?: AbortSignal | undefined
-}
-
-/** The checked {@link RouteOptions} of a call. */
-export interface Route extends Pick<PickerOptions, 'getKey' | 'prefer'> {
-  readonly waitMs: number
-  readonly shard: ShardAddress | undefined
-  readonly views: ShardViews
 }
 
 /** An instance, with its address in the forms that clients take. */

@@ -11,8 +11,7 @@ import {
 import { sendWithRetries } from '../../registry/host/http-retries.js'
 import type { HttpServices } from '../../registry/http-services.js'
 import { InstancePicker, type Target } from '../../registry/instance-picker.js'
-import { OwnerPicker } from '../owner-picker.js'
-import type { Route } from '../service-lookup.js'
+import { OwnerPicker, type Route } from '../owner-picker.js'
 import type { FetchArguments } from './fetch-arguments.js'
 
 /** Upper bound on the times that a request is repeated after its connection broke. */
