@@ -24,6 +24,10 @@ const CALLERS = {
   tick: (app, work) => app.schedule('caller', new Date(app.client.clock.wall() + 100), work),
   listener: (app, work) => app.lead('caller', nothing).on('elected', work),
   leader: (app, work) => app.lead('caller', work),
+  shard(app, work) {
+    app.shards('caller').run(work)
+    return app.shards('caller').add(['a'])
+  },
   holder: (app, work) => app.lock('caller').then((lock) => work().then(() => lock.release())),
   callback: (app, work) => app.lock('caller', work),
   /** Code that closing does not know, beside a callback that it waits for. */

@@ -16,7 +16,7 @@ const KINDS = {
   item: /^Queue\.consume/,
   tick: /schedule|^Cron\.start|^GoJob\.addJob/,
   once: /\.once/,
-  leader: /\.lead$|^LeaderSelector/,
+  leader: /\.lead$|^LeaderSelector|^Shards\.run/,
   lock: /\.lock|(Mutex|Lock|Side|Semaphore)\.using/,
 }
 type Kind = keyof typeof KINDS
@@ -112,7 +112,9 @@ async function isStanding(row: Row, bed: Bed, handle: Handle): Promise<boolean> 
 }
 
 function isOwned({ name }: Row, { own }: Bed): boolean {
-  return /^Coordinator/.test(name) || (!own.isStandalone && /^Queue|Side|^Semaphore/.test(name))
+  return (
+    /^Coordinator|^Shards/.test(name) || (!own.isStandalone && /^Queue|Side|^Semaphore/.test(name))
+  )
 }
 
 function draw(row: Row, bed: Bed, random: SeededRandom) {

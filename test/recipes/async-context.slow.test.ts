@@ -51,6 +51,13 @@ const BACKGROUND: Record<string, Start> = {
     }
     app.lead(name, fail).on('error', () => {})
   },
+  shard: async (app, name, callback) => {
+    app.shards(name).run(() => {
+      callback()
+      throw new Error('Start again.')
+    })
+    await app.shards(name).add(['a'])
+  },
   'health check': (_, __, health) =>
     createApp().register({ address: '127.0.0.1', port: 1, health, healthOptions: { everyMs: 10 } }),
   'listener of a watch': async ({ client }, name, callback) => {

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import {
   Config,
+  Coordinator,
   Counter,
   ElectionObserver,
   GroupMembership,
@@ -49,6 +50,20 @@ describe.each([
   ['is empty', 0],
   ['has a higher revision than before', 60],
 ])('when the cluster has lost its data and %s', (_name, revisions) => {
+  test('a shard is lost, and runs again once it is added again', async () => {
+    const app = new Coordinator({ service: 's', client: sim.worker('a').client })
+    const shards = app.shards('set')
+    shards.run(() => {})
+    await sim.settle(shards.add(['t']))
+    await sim.until('the first term', () => shards.owned('t') !== undefined)
+    const { signal } = shards.owned('t')!
+    await replaceStore(revisions)
+    await sim.until('the loss', () => signal.aborted)
+    await sim.settle(shards.add(['t'], { timeoutMs: 30_000 }))
+    await sim.until('the second term', () => shards.owned('t') !== undefined)
+    await sim.settle(app.close())
+  })
+
   test('persistent nodes, group members and instances are put back', async () => {
     const worker = sim.worker('a')
     const { client } = worker

@@ -86,8 +86,10 @@ export const REGISTRY_PROBES: Probes = {
   'DrainOptions.timeoutMs': ms(async (s, timeoutMs) =>
     lasts(s, (await register(registry(s))).drain({ waitMs: 0, idle: hang, timeoutMs })),
   ),
-  'ResolveOptions.waitMs': ms((s, waitMs) => lasts(s, s.app.resolve(s.name, { waitMs }))),
-  'FetchOptions.waitMs': ms((s, waitMs) => lasts(s, s.app.fetch(`http://${s.name}/`, { waitMs }))),
+  'RouteOptions.waitMs (resolve)': ms((s, waitMs) => lasts(s, s.app.resolve(s.name, { waitMs }))),
+  'RouteOptions.waitMs (fetch)': ms((s, waitMs) =>
+    lasts(s, s.app.fetch(`http://${s.name}/`, { waitMs })),
+  ),
   'ServiceOptions.instancesMax': count(
     async (s, instancesMax) =>
       (await view(s, Math.min(instancesMax, DEMAND), { instancesMax })).instances().length,
