@@ -21,16 +21,18 @@ import { ConclaveError, invalidArgument } from './errors.js'
 import { nodeClock } from './host/clock-node.js'
 import { parseAddress } from './host/grpc/address.js'
 import { onCall, onNotice } from './host/runtime/channels.js'
+import { isBackgroundWork } from './host/runtime/clean-context.js'
 import { checkOptionsObject } from './kv/request-checks.js'
 import { SPAN_KIND_CLIENT, SPAN_STATUS_ERROR } from './telemetry/activity-span.js'
 import { observeRecipes } from './telemetry/observe-recipes.js'
 import { type OpenTelemetryApi, QueueTraces } from './telemetry/queue-traces.js'
+import { getTermLinks } from './telemetry/term-links.js'
 
 export type { OpenTelemetryApi }
 
 /** Options for {@link instrument}. */
 export interface InstrumentOptions {
-  /** Creates spans for calls, locks, terms of leaders, jobs and items of queues. Default: no spans. */
+  /** Creates spans for the program's calls, and for locks, terms, jobs and items. Default: no spans. */
   readonly tracerProvider?: TracerProvider | undefined
   /** Records metrics. Default: none. */
   readonly meterProvider?: MeterProvider | undefined
@@ -116,7 +118,13 @@ function observeCalls(tracer: Tracer | undefined, meter: Meter | undefined): () 
   const starts = new WeakMap<CallTrace, CallStart>()
   const started = (call: CallTrace) => {
     const attributes = { 'db.system.name': 'etcd', 'db.operation.name': call.method }
-    const span = tracer?.startSpan(call.method, { kind: SPAN_KIND_CLIENT, attributes })
+    const span = isBackgroundWork()
+      ? undefined
+      : tracer?.startSpan(call.method, {
+          kind: SPAN_KIND_CLIENT,
+          attributes,
+          links: getTermLinks(tracer),
+        })
     starts.set(call, { span, atMs: nodeClock.now() })
   }
   const ended = (call: CallTrace) => {

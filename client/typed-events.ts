@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'eventemitter3'
 import { checkFunction } from './checks.js'
-import { runInCleanContext } from './host/runtime/clean-context.js'
+import { runCallbackInCleanContext } from './host/runtime/clean-context.js'
 import { type Known, rejectUnknownEvent } from './options/known-names.js'
 
 /** Listener for one event. */
@@ -67,7 +67,7 @@ export class TypedEvents<Events extends object> {
     for (const listener of this.#emitter.listeners(name)) {
       try {
         const call = () => (listener as Listener<Events[K]>)(event)
-        const result = runInCleanContext(() =>
+        const result = runCallbackInCleanContext(() =>
           this.#runner ? this.#runner.runListener(call) : call(),
         )
         if (this.#onError && result) Promise.resolve(result).catch(this.#onError)

@@ -14,6 +14,7 @@ import { nodeClock } from '../host/clock-node.js'
 import { hidePasswords } from '../host/text/hide-passwords.js'
 import { messageOf, readProperty } from '../thrown-value.js'
 import type { Activity, ActivitySubject } from './recipe-observer.js'
+import { enterTerm, getTermLinks } from './term-links.js'
 
 /** The value of `SpanStatusCode.ERROR`, since only types are imported from OpenTelemetry. */
 export const SPAN_STATUS_ERROR: SpanStatusCode.ERROR = 2
@@ -39,10 +40,12 @@ export function markFailed(span: Span, error: unknown): void {
 /**
  * A tracer can make a span active only when it starts it. So the span starts when the activity runs
  * its callback. Without a callback, it is created at the end, with the time and context of the start.
+ * The span of a term is never active; see term-links.ts.
  */
 export class ActivitySpan implements Activity {
   readonly #tracer: Tracer
   readonly #name: string
+  readonly #isTerm: boolean
   readonly #options: SpanOptions
   readonly #parent: Context | undefined
   readonly #startedAtMs = nodeClock.wall()
@@ -52,14 +55,16 @@ export class ActivitySpan implements Activity {
   constructor(tracer: Tracer, subject: ActivitySubject, origin?: SpanOrigin) {
     this.#tracer = tracer
     this.#name = origin?.name ?? `conclave.${subject.type}`
+    this.#isTerm = subject.type.endsWith('.term')
     // Background work does not belong to the request that happened to start its recipe.
     const root = !subject.type.startsWith('lock.')
     const attributes = { ...describe(subject), ...origin?.options.attributes }
-    this.#options = { root, ...origin?.options, attributes }
+    this.#options = { root, links: getTermLinks(tracer), ...origin?.options, attributes }
     this.#parent = origin?.parent
   }
 
   run<T>(work: () => T): T {
+    if (this.#isTerm) return enterTerm(this.#tracer, this.#getSpan(), work)
     if (this.#span !== undefined) return work()
     const call = (span: Span) => {
       this.#span = span
@@ -98,6 +103,8 @@ function describe(subject: ActivitySubject): Attributes {
       return { 'conclave.lock.name': name, 'conclave.lock.kind': subject.kind, ...token }
     case 'leader.term':
       return { 'conclave.election.name': name, ...token }
+    case 'shard.term':
+      return { 'conclave.shards.name': name, 'conclave.shard.name': subject.shard, ...token }
     case 'job.run':
       return {
         'conclave.job.name': name,

@@ -25,6 +25,8 @@ export class MetricLabels {
         return intern(this.#locks, { 'conclave.lock.kind': subject.kind })
       case 'leader.term':
         return this.ofElection(subject.name)
+      case 'shard.term':
+        return this.ofShards(subject.name)
       case 'job.run':
         return this.ofJob(subject.group, subject.handler)
       case 'queue.handler':

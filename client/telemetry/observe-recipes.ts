@@ -110,6 +110,10 @@ function createInstruments(meter: Meter) {
         'leader.term.duration',
         'Time for which this process was the leader, by conclave.outcome.',
       ),
+      'shard.term': histogram(
+        'shard.term.duration',
+        'Time for which this process owned a shard, by conclave.outcome.',
+      ),
       'job.run': histogram(
         'job.run.duration',
         'Duration of an attempt of a cron job, by conclave.outcome.',

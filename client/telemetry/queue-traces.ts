@@ -13,6 +13,7 @@ import type {
 import { markFailed, SPAN_KIND_CLIENT, type SpanOrigin } from './activity-span.js'
 import { NAMES_MAX } from './metric-labels.js'
 import type { HandlerSubject, SendSubject, TraceFields } from './recipe-observer.js'
+import { getTermLinks } from './term-links.js'
 
 /** The exports of `@opentelemetry/api` that carry a trace to another process. */
 export interface OpenTelemetryApi {
@@ -52,7 +53,11 @@ export class QueueTraces {
     // The conventions reserve PRODUCER for a span whose context travels with the message.
     const kind = this.#followsConventions && !this.#api ? SPAN_KIND_CLIENT : SPAN_KIND_PRODUCER
     const spanName = this.#nameSpan('send', name) ?? `send ${name}`
-    const options = { kind, attributes: describeOperation('send', name) }
+    const options = {
+      kind,
+      attributes: describeOperation('send', name),
+      links: getTermLinks(this.#tracer),
+    }
     return this.#tracer.startActiveSpan(spanName, options, async (span) => {
       if (count !== 1) span.setAttribute('messaging.batch.message_count', count)
       const trace = this.#propagate((api) => {

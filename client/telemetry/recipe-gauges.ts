@@ -2,6 +2,7 @@
 
 import type { Attributes, BatchObservableResult, Meter, ObservableGauge } from '@opentelemetry/api'
 import type { Clock } from '../host/clock.js'
+import { runInCleanContext } from '../host/runtime/clean-context.js'
 import { type MetricLabels, NAMES_MAX } from './metric-labels.js'
 import type { JobSuccess, QueueReading, StateSource } from './recipe-observer.js'
 
@@ -71,7 +72,8 @@ export class RecipeGauges {
     this.#readHoldings(readings)
     this.#dropClosedSources()
     // A source that cannot be read must not hide the others.
-    await Promise.allSettled([...this.#sources.values()].map((each) => this.#read(each, readings)))
+    const read = (source: StateSource) => runInCleanContext(() => this.#read(source, readings))
+    await Promise.allSettled([...this.#sources.values()].map(read))
     // An outage must not clear the alerts of a queue.
     for (const [gauge, series] of this.#last.values)
       for (const [labels, value] of series)

@@ -20,6 +20,7 @@ export type ActivitySubject = { readonly name: string } & (
   | { readonly type: 'lock.wait'; readonly kind: LockKind }
   | { readonly type: 'lock.hold'; readonly kind: LockKind; readonly fencingToken: number }
   | { readonly type: 'leader.term'; readonly fencingToken: number }
+  | { readonly type: 'shard.term'; readonly shard: string; readonly fencingToken: number }
   | {
       readonly type: 'job.run'
       readonly group: string

@@ -11,6 +11,7 @@
  */
 
 import { type Compare, ConclaveError, compare } from '../../client/index.js'
+import { type Activity, recipeTelemetry } from '../../client/internal.js'
 import { Callback, type Outcome } from '../core/callbacks/callback.js'
 import { type LossReason, LostError } from '../core/errors.js'
 import type { Scope } from '../core/scope/scope.js'
@@ -66,6 +67,7 @@ export class OwnedShard {
   readonly #stopped = Promise.withResolvers<void>()
   #callback: Callback | undefined
   #term: ShardTerm | undefined
+  #activity: Activity | undefined
 
   constructor(deps: TermDependencies, session: Session, shard: string, key: string, token: number) {
     this.shard = shard
@@ -101,6 +103,7 @@ export class OwnedShard {
       await waitAtMost(scope.client, stopped, failures.add(this.shard, thrown.error, startedAtMs))
     } else await stopped
     this.state = 'ended'
+    this.#activity?.end('released')
   }
 
   /** Aborts the signal. The key stays until the callback has ended. */
@@ -115,7 +118,12 @@ export class OwnedShard {
     const session = this.#session
     if (this.state === 'running' || this.#callback?.isRunning)
       session.reportLoss(this.#work, reason)
-    this.#leave('lost', new LostError(this.#label, reason, cause, session.findLossCause(reason)))
+    const error = new LostError(this.#label, reason, cause, session.findLossCause(reason))
+    // Closing a session is a way to release its keys.
+    if (reason !== 'closed') this.#activity?.fail(error)
+    this.#activity?.end(reason === 'closed' ? 'released' : 'lost')
+    this.#activity = undefined
+    this.#leave('lost', error)
   }
 
   get #label(): string {
@@ -129,7 +137,10 @@ export class OwnedShard {
   async #call(): Promise<Outcome> {
     const { scope, work, callbacks, stopMs } = this.#deps
     const { shard, fencingToken } = this
-    const callback = new Callback(scope, this.#session, this.key, this.#work, { stopMs })
+    const subject = { type: 'shard.term', name: scope.name, shard, fencingToken } as const
+    this.#activity = recipeTelemetry.observer?.start(scope.client.clock, subject)
+    const terms = { stopMs, activity: this.#activity }
+    const callback = new Callback(scope, this.#session, this.key, this.#work, terms)
     const term = {
       shard,
       fencingToken,

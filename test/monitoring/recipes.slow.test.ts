@@ -94,7 +94,7 @@ test('each kind of lock reports without a coordinator, and a lost lock is an err
 
 test('a leader shows its term, and a close does not count as a loss', async () => {
   const { app } = sim.createInstance('a')
-  app.lead('reconciler', startChild)
+  app.lead('reconciler', () => {})
   await sim.run(4_000)
   expect([await gauge('leader.active'), recorded('leader.terms')]).toEqual([[1], ['1']])
   await sim.settle(app.close())
@@ -102,7 +102,55 @@ test('a leader shows its term, and a close does not count as a loss', async () =
     [0],
     ['4 released'],
   ])
-  expectParent('child', 'conclave.leader.term')
+})
+
+test.each(['leader', 'shard'])(
+  'the callback of a %s has no active span, and our spans in it link to the term',
+  async (kind) => {
+    const { app, sleep } = sim.createInstance('a')
+    const work = async () => {
+      await sleep(1_000).then(startChild)
+      await app.client.kv.put('row', '')
+      await app.lock('row', () => app.queue('mails').enqueue(1))
+    }
+    if (kind === 'leader') app.lead('outbox', work)
+    else {
+      await sim.settle(app.shards('outbox').add(['acme']))
+      app.shards('outbox').run(work)
+    }
+    await sim.run(4_000)
+    await sim.settle(app.close())
+    const [term] = telemetry.spans(`conclave.${kind}.term`)
+    const names = [
+      'child',
+      'KV/Put',
+      'conclave.lock.wait',
+      'conclave.lock.hold',
+      'send conclave/queues/mails',
+    ]
+    const spans = names.map((name) => telemetry.spans(name).at(-1)!)
+    const { traceId, spanId } = term!.spanContext()
+    expect(spans.map((span) => span.spanContext().traceId)).not.toContain(traceId)
+    expect(spans.map(({ links }) => links.map(({ context }) => context.spanId))).toEqual([
+      [],
+      ...Array(4).fill([spanId]),
+    ])
+    expect(recorded(`${kind}.term.duration`)).toEqual(['4 released'])
+  },
+)
+
+test('the term of a shard shows a failure and a loss', async () => {
+  const { app, worker } = sim.createInstance('a')
+  let calls = 0
+  await sim.settle(app.shards('outbox').add(['acme']))
+  app.shards('outbox').run(() => (calls++ === 0 ? Promise.reject(new RangeError('no')) : never()))
+  await sim.until('the second term', () => calls === 2, 20_000)
+  sim.cut(worker)
+  await sim.run(15_000)
+  expect(telemetry.spans('conclave.shard.term').map(({ attributes }) => attributes)).toMatchObject([
+    { 'conclave.shard.name': 'acme', 'error.type': 'RangeError', 'conclave.outcome': 'released' },
+    { 'conclave.shard.name': 'acme', 'error.type': 'lost', 'conclave.outcome': 'lost' },
+  ])
 })
 
 test('the series of a metric are bounded, and nothing is recorded after stop()', async () => {

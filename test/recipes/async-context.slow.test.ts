@@ -9,6 +9,7 @@ import { type Client, connect } from '../../client/index.js'
 import { Config, Coordinator, RWLock, Semaphore, stm } from '../../recipes/index.js'
 import { startCluster } from '../../server/index.js'
 import { cleanups } from '../support/cleanups.js'
+import { recordTelemetry } from '../support/client/recorded-telemetry.js'
 
 const TENANTS = ['red', 'blue']
 const tenant = new AsyncLocalStorage<string>()
@@ -79,6 +80,36 @@ test.each(Object.keys(BACKGROUND))('each %s starts in a clean context', async (k
   }
   expect(await Promise.all(TENANTS.map(observe))).toEqual(['none,none', 'none,none'])
 })
+
+test('background requests start no traces, and the calls of a listener do', async () => {
+  const telemetry = recordTelemetry()
+  const app = new Coordinator({ service: 'traced', endpoints: cluster.endpoints, ttlSeconds: 2 })
+  cleanups.push(() => app.close())
+  let onTick = () => {}
+  const nextTick = () => new Promise<void>((resolve) => (onTick = resolve))
+  await app.register({ address: '127.0.0.1', port: 1 })
+  await app.shards('tenants').add(['acme'])
+  app.shards('tenants').run(() => {})
+  app.lead('outbox', () => {})
+  app.instances('traced')
+  app.config('limits', { default: 1 })
+  app.queue('traced').consume(() => onTick())
+  await app.schedule('tick', '* * * * * *', () => app.queue('traced').enqueue(1))
+  const counted = Promise.withResolvers<unknown>()
+  const watcher = app.client
+    .watch('traced')
+    .on('put', () => counted.resolve(app.client.lease.list()))
+  await Promise.all([app.ready(), watcher.created])
+  await nextTick()
+  const before = telemetry.roots().length
+  for (let ticks = 0; ticks < 4; ticks++) await Promise.all([nextTick(), telemetry.collect()])
+  await app.client.kv.put('traced', '')
+  await counted.promise
+  const started = telemetry.roots().slice(before)
+  expect(new Set(started.map(({ name }) => name))).toEqual(
+    new Set(['conclave.job.run', 'conclave.queue.handler', 'KV/Put', 'Lease/LeaseLeases']),
+  )
+}, 30_000)
 
 test('background requests are no part of the request that started them', async () => {
   const app = createApp()

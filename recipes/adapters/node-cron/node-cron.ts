@@ -24,7 +24,7 @@ import {
   messageOf,
   type OptionTable,
   readProperty,
-  runInCleanContext,
+  runCallbackInCleanContext,
 } from '../../../client/internal.js'
 import { checkNotEmpty } from '../../core/checks/names.js'
 import { checkClient } from '../../core/checks/values.js'
@@ -141,7 +141,7 @@ export function scheduleOn(
   const runCoordinator = known ?? new RunCoordinator(client)
   if (known === undefined) coordinators.set(client, runCoordinator)
   try {
-    return runInCleanContext(() =>
+    return runCallbackInCleanContext(() =>
       scheduleTask(expression, work, { ...options, distributed: true, runCoordinator }),
     )
   } catch (error) {

@@ -55,6 +55,8 @@ export function recordTelemetry(options: Pick<InstrumentOptions, 'api' | 'queueS
     tracer: tracerProvider.getTracer('test'),
     /** The finished spans with a name. */
     spans: (name: string) => exporter.getFinishedSpans().filter((span) => span.name === name),
+    /** The finished spans that have no parent. */
+    roots: () => exporter.getFinishedSpans().filter((span) => !span.parentSpanContext),
     /** The values of a histogram or counter. */
     recorded: (name: string) => recorded.filter((each) => each.name === name),
     /** Reads all gauges. */
