@@ -180,3 +180,25 @@ test('a name belongs to its service unless it is shared, and does not block a lo
   }
   expect(results).toEqual(['orders', 'orders', 'billing', 'orders'])
 })
+
+test.each([
+  [{ a: 1, b: [{ c: null, d: 'x' }] }, { b: [{ d: 'x', c: null }], e: undefined, a: 1 }, 'paid'],
+  [{ at: new Date(0) }, { at: new Date(0).toJSON() }, 'paid'],
+  [undefined, 900, 'paid'],
+  [50, undefined, 'paid'],
+  [{ amount: 50 }, { amount: 900 }, 'failed-precondition'],
+  [[1, 2], [2, 1], 'failed-precondition'],
+  [null, 0, 'failed-precondition'],
+  [JSON.parse('{"__proto__":1}'), {}, 'failed-precondition'],
+  [50, new Set([50]), 'invalid-argument'],
+  [50, { amount: Object(50n) }, 'invalid-argument'],
+])('a second input matches only the same JSON value, case %#', async (first, input, outcome) => {
+  const runner = await startRunner({ input: first })
+  const { app } = sim.createInstance('b')
+  const call = () => app.once('x', again, { input }).catch(({ code }) => code)
+  const waiting = call()
+  await sim.run(1_000)
+  runner.resolve('paid')
+  expect([await sim.settle(waiting), await sim.settle(call())]).toEqual([outcome, outcome])
+  expect(await sim.settle(app.once('x', again, { input: first }))).toBe('paid')
+})

@@ -34,6 +34,15 @@ describeShops('locks', ({ shop, open, isEtcd }) => {
     await page.getByRole('button', { name: 'conclave locks orders/ledger' }).waitFor()
   })
 
+  test('shows when a hold ends', async () => {
+    const hold = await join('test-1').hold('seat', { ttlSeconds: 7_000 })
+    const page = await open('locks')
+    await findRow(page, 'Held locks', 'test/seat', 'in 1h5').getByRole('link').click()
+    await findRow(page, 'Holder and waiters', 'test-1', 'in 1h5').waitFor()
+    await hold.release()
+    await findRow(page, 'Earlier holders', 'test-1').waitFor()
+  })
+
   test('shows a running once() and a permit, and its holder after the release', async () => {
     const app = join('test-1')
     const permit = await app.semaphore('uploads', { limit: 2 }).acquire()
