@@ -40,9 +40,10 @@ import type { ScopeOptions } from './options.js'
 /** Options for `Coordinator.once`. */
 export interface OnceOptions extends ScopeOptions, HandlerTimeoutOptions {
   /**
-   * A JSON value that the work depends on, such as a request's body. Its digest is stored with the
-   * result, whatever the order of its fields. A call with another input fails with
-   * `failed-precondition`. If the result or the call has none, they match.
+   * A JSON value that later calls must repeat, with its fields in any order. If the result or the call
+   * has none, they match.
+   *
+   * Only its digest is stored. A call with another input fails with `failed-precondition`.
    */
   readonly input?: unknown
   /**
