@@ -104,8 +104,8 @@ export const STALL_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/core/callbacks/callback.js',
-        find: "this.work.kind === 'leader' &&",
-        replace: 'false &&',
+        find: "(kind === 'leader' || (kind",
+        replace: '((kind',
       },
     ],
     ...SEARCH,
