@@ -141,3 +141,16 @@ test('a hold whose first lease has expired before the move lasts a whole TTL', a
   await sim.settle(taking)
   expect(await sim.time(app.lock('x'))).toBeGreaterThan(1_000)
 })
+
+test('a call whose key is deleted before the move fails, and leaves the next holder alone', async () => {
+  const [{ app, worker }, b] = [sim.createInstance('a'), start('b')]
+  let count = 0
+  const sent = worker.injectFault('Txn', 'held', () => ++count === 2)
+  const taking = app.hold('x', TTL)
+  const proceed = await sim.settle(sent)
+  await sim.settle(new Inspector(b.client).releaseLock('orders/x'))
+  const lock = await sim.settle(b.lock('x'))
+  await proceed()
+  expect(await sim.failure(taking)).toBeInstanceOf(LostError)
+  expect(await listLocks()).toEqual([lock.key])
+})

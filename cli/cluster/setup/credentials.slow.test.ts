@@ -77,6 +77,9 @@ const outcomeOf = (call: Promise<unknown>) =>
 /** Makes every call that takes a name and a scope. */
 async function useNames(app: Coordinator, name: string | string[], scope: { shared?: boolean }) {
   await app.lock(name, () => {}, scope)
+  const { id } = await app.hold(name, { ...scope, ttlSeconds: 60 })
+  const hold = (await app.findHold(name, id, scope))!
+  await hold.renew().then(() => hold.release())
   await new Promise((led, fail) => app.lead(name, () => led(0), scope).on('error', fail))
 
   await app.once(name, () => 1, { ...scope, keepMs: 60_000 })

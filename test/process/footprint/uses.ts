@@ -34,6 +34,10 @@ function oneCall(share: NonNullable<RecipeUse['share']>, keys: Partial<RecipeUse
 /** All recipes. */
 export const USES: Readonly<Record<string, RecipeUse>> = {
   Mutex: oneCall((client, name) => () => new recipes.Mutex(client, name).using(nothing)),
+  hold: oneCall((client, name) => async () => {
+    const options = { ttlSeconds: 600, waitMs: Number.POSITIVE_INFINITY }
+    await (await getCoordinator(client).hold(name, options)).release()
+  }),
   MultiLock: oneCall(
     (client, name) => () =>
       new recipes.MultiLock(client, [`${name}/a`, `${name}/b`]).using(nothing),
