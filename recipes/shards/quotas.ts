@@ -19,6 +19,13 @@ export function computeQuotas({ shards, members, counts }: State): Map<bigint, n
   return new Map(order.map(([lease], i) => [lease, even + Number(i < shards.size % members.size)]))
 }
 
+/** Returns the leases that exceed their quotas, each with the number of shards that it has too many. */
+export function listSurpluses(state: State): (readonly [lease: bigint, surplus: number])[] {
+  return [...computeQuotas(state)]
+    .map(([lease, quota]) => [lease, (state.counts.get(lease) ?? 0) - quota] as const)
+    .filter(([, surplus]) => surplus > 0)
+}
+
 /** Returns the free shards for a member. Each member has its own part of them, so claims rarely collide. */
 export function chooseFree(state: State, lease: bigint): string[] {
   if (state.free.size === 0) return []

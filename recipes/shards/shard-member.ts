@@ -15,11 +15,11 @@
  */
 
 import { compare, type Op, op, type Timer } from '../../client/index.js'
-import type { WaitingKey } from '../../client/internal.js'
+import { sleep, type WaitingKey } from '../../client/internal.js'
 import { commit } from '../core/commits/commit.js'
 import { nestOps } from '../core/commits/nest-ops.js'
 import type { Session } from '../core/session/session.js'
-import { chooseFree, computeQuotas } from './quotas.js'
+import { chooseFree, computeQuotas, listSurpluses } from './quotas.js'
 import { OwnedShard, type TermDependencies } from './shard-term.js'
 import type { ShardView } from './shard-view.js'
 
@@ -27,6 +27,11 @@ import type { ShardView } from './shard-view.js'
 const BATCH_SIZE = 100
 /** How long a surplus must last before shards move, in milliseconds. A burst of changes causes one move. */
 const SETTLE_MS = 100
+/**
+ * Shards are given up in waves, since each waits without an owner for all that move with it. The waves
+ * of a large move grow, so that it starts within 2 s.
+ */
+const WAVES = { intervalMs: 50, sizeMin: 10, countMax: 40 }
 
 /** This instance in a set, for as long as one session lasts. */
 export class ShardMember {
@@ -38,7 +43,7 @@ export class ShardMember {
   readonly #formerLease: bigint | undefined
   readonly #ended = new Set<OwnedShard>()
   #changed = Promise.withResolvers<void>()
-  #settleTimer: Timer | undefined
+  #waveTimer: Timer | undefined
   #waitingKey: WaitingKey | undefined
   #isLeaving = false
 
@@ -51,7 +56,7 @@ export class ShardMember {
     this.#markWaiting()
     session.onLost((error) => {
       this.#waitingKey?.end()
-      this.#settleTimer?.cancel()
+      this.#waveTimer?.cancel()
       for (const owned of this.owned.values()) owned.lose(error.reason, error)
       this.#changed.resolve()
     })
@@ -90,17 +95,17 @@ export class ShardMember {
   update(shards: Iterable<string>): void {
     if (!this.session.alive) return
     for (const shard of shards) this.#updateShard(shard)
-    if (this.#countSurplus(this.#view.counts.get(this.session.id) ?? 0) > 0)
-      this.#settleTimer ??= this.session.client.clock.after(SETTLE_MS, () => this.#giveUpSurplus())
+    if (this.#waveTimer === undefined && !this.#isLeaving) this.#planMove()
     this.#changed.resolve()
   }
 
-  /** Gives up all shards, and takes no more. */
-  leave(): void {
+  /** Gives up all shards, and takes no more. Resolves when all signals have aborted, within `spreadMs` milliseconds. */
+  async leave(spreadMs: number): Promise<void> {
+    const size = toWaveSize(this.owned.size, Math.floor(spreadMs / WAVES.intervalMs) + 1)
     this.#isLeaving = true
-    this.#settleTimer?.cancel()
-    for (const owned of this.owned.values()) owned.stop('closing')
+    this.#waveTimer?.cancel()
     this.#changed.resolve()
+    while (this.#giveUp(size)) await sleep(this.session.client.clock, WAVES.intervalMs)
   }
 
   /** In a long block of the event loop, the renewal thread deletes the member, so free shards go to others. */
@@ -123,10 +128,11 @@ export class ShardMember {
       known.lose('deleted')
     }
     if (owner?.lease !== this.session.id) return
+    const isUnwanted = this.#isLeaving && !this.owned.has(shard)
     const owned = this.owned.getOrInsertComputed(shard, () =>
       this.#start(shard, owner.fencingToken),
     )
-    if (this.#isLeaving) owned.stop('closing')
+    if (isUnwanted) owned.stop('closing')
     else if (!this.#view.shards.has(shard)) owned.stop('removed')
   }
 
@@ -140,18 +146,34 @@ export class ShardMember {
     return owned
   }
 
-  #countSurplus(count: number): number {
-    return count - (computeQuotas(this.#view).get(this.session.id) ?? count)
+  /** The members with a surplus take turns. */
+  #planMove(): void {
+    const surpluses = listSurpluses(this.#view)
+    const turn = surpluses.findIndex(([lease]) => lease === this.session.id)
+    if (turn < 0) return
+    const sum = (end?: number) => surpluses.slice(0, end).reduce((all, [, one]) => all + one, 0)
+    const size = toWaveSize(sum())
+    const delayMs = SETTLE_MS + (WAVES.intervalMs * sum(turn)) / size
+    this.#giveUpLater(size, delayMs)
   }
 
-  /** Shards that do no work go first, and then the newest. */
-  #giveUpSurplus(): void {
-    this.#settleTimer = undefined
+  #giveUpLater(size: number, delayMs: number): void {
+    this.#waveTimer = this.session.client.clock.after(delayMs, () => {
+      this.#waveTimer = undefined
+      const leftCount = this.#giveUp(size)
+      if (leftCount > 0) this.#giveUpLater(Math.max(size, toWaveSize(leftCount)), WAVES.intervalMs)
+    })
+  }
+
+  /** Stops one wave: shards that do no work, and then the newest. Returns the surplus that is left. */
+  #giveUp(size: number): number {
     const works = ({ state }: OwnedShard) => Number(state === 'running')
     const kept = [...this.owned.values()].filter(({ isLeaving }) => !isLeaving)
     kept.sort((a, b) => works(a) - works(b) || b.fencingToken - a.fencingToken)
-    const surplus = Math.max(0, this.#countSurplus(kept.length))
-    for (const owned of kept.slice(0, surplus)) owned.stop('moving')
+    const quota = this.#isLeaving ? 0 : computeQuotas(this.#view).get(this.session.id)
+    const surplus = kept.slice(0, Math.max(0, kept.length - (quota ?? kept.length)))
+    for (const owned of surplus.slice(0, size)) owned.stop(this.#isLeaving ? 'closing' : 'moving')
+    return Math.max(0, surplus.length - size)
   }
 
   /** Deletions go first and alone, since a full store accepts only those. */
@@ -177,4 +199,8 @@ export class ShardMember {
         return op.txn({ compare: isFree, success: [op.put(key, owner, { lease })] })
       })
   }
+}
+
+function toWaveSize(count: number, wavesMax = WAVES.countMax): number {
+  return Math.max(WAVES.sizeMin, Math.ceil(count / Math.min(wavesMax, WAVES.countMax)))
 }

@@ -38,7 +38,7 @@ export class ShardRunner {
     scope.join({
       named: { path, recipe: this },
       listProblems: () => [this.#reporter.problem],
-      handOver: () => this.#handOver(),
+      handOver: (timeoutMs) => this.#handOver(timeoutMs),
       end: () => this.#view.cache.close(),
     })
   }
@@ -102,9 +102,10 @@ export class ShardRunner {
   }
 
   /** Resolves when the callbacks have ended, and the cluster has had its time to confirm the hand-over. */
-  async #handOver(): Promise<void> {
+  async #handOver(timeoutMs: number): Promise<void> {
     this.#leaving.abort()
-    this.#member?.leave()
+    // Most of the time is for the callbacks.
+    await this.#member?.leave(timeoutMs / 10)
     await Promise.all(this.#deps.callbacks.values())
     const [{ client }, { keys, shards }] = [this.#deps.scope, this.#view]
     const noteTime = () =>

@@ -143,6 +143,17 @@ test('a closing instance stops its server only after its shards', async () => {
   expect(events).toEqual(['callback ends', 'server stops'])
 })
 
+test.each([400, 25_000])(
+  'closing within %d ms stops all shards in its first tenth',
+  async (timeoutMs) => {
+    const { app, terms } = await startWith(toNames(2_000))
+    const closing = app.close({ timeoutMs })
+    await sim.run(timeoutMs / 10)
+    expect(new Set(terms.map(({ signal }) => signal.reason?.code))).toEqual(new Set(['cancelled']))
+    await sim.settle(closing)
+  },
+)
+
 test('an instance whose event loop is blocked keeps its shards, and delays no others', async () => {
   const first = await startWith(toNames(3))
   const second = start('b', () => {})

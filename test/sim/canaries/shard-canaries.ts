@@ -49,8 +49,8 @@ export const SHARD_CANARIES: readonly Canary[] = [
     patches: [
       {
         file: 'recipes/shards/shard-member.js',
-        find: 'this.#countSurplus(kept.length)',
-        replace: 'this.#countSurplus(kept.length) - 1',
+        find: 'kept.length - (quota ?? kept.length)',
+        replace: 'kept.length - (quota ? quota + 1 : (quota ?? kept.length))',
       },
     ],
     ...SEARCH,
