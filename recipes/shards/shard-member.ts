@@ -28,10 +28,10 @@ const BATCH_SIZE = 100
 /** How long a surplus must last before shards move, in milliseconds. A burst of changes causes one move. */
 const SETTLE_MS = 100
 /**
- * Shards are given up in waves, since each waits without an owner for all that move with it. The waves
- * of a large move grow, so that it starts within 2 s.
+ * Shards are given up in waves, since each waits without an owner for all that move with it. A larger
+ * move has more waves and larger ones, which all start within 2 s.
  */
-const WAVES = { intervalMs: 50, sizeMin: 10, countMax: 40 }
+const WAVES = { intervalMs: 50, countMax: 40 }
 
 /** This instance in a set, for as long as one session lasts. */
 export class ShardMember {
@@ -202,5 +202,5 @@ export class ShardMember {
 }
 
 function toWaveSize(count: number, wavesMax = WAVES.countMax): number {
-  return Math.max(WAVES.sizeMin, Math.ceil(count / Math.min(wavesMax, WAVES.countMax)))
+  return Math.ceil(count / Math.min(2 * Math.sqrt(count), wavesMax, WAVES.countMax)) || 1
 }
