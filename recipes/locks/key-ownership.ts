@@ -37,6 +37,7 @@ export class KeyOwnership implements Hold {
   readonly type = 'hold'
   readonly session: SessionLease
   readonly key: string
+  /** @internal */
   readonly localLock: LocalLock
   /** Create revision of the key. */
   readonly fencingToken: number
