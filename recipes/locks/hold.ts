@@ -1,6 +1,6 @@
 /** A lock that belongs to no process: finds, renews and releases it. take-hold.ts takes it. */
 
-import type { Keyspace, KeyValue } from '../../client/index.js'
+import { compare, type Keyspace, type KeyValue, op } from '../../client/index.js'
 import { commit } from '../core/commits/commit.js'
 import { hasCode, LostError } from '../core/errors.js'
 import type { Scope } from '../core/scope/scope.js'
@@ -47,11 +47,20 @@ export function createHold(scope: Scope, id: string, { createRevision, lease }: 
       throw new LostError(`The hold '${name}'`, 'expired', error)
     })
   }
+  const release = async ({ signal }: WaitContext) => {
+    const key = toHoldKey(name, id)
+    const txn = client.txn().if(compare(key).createRevision('=', createRevision))
+    // The deletion ends the hold. A lease that stays, as that of another user does, expires empty.
+    await Promise.all([
+      txn.then(op.delete(key)).commit({ signal }),
+      revoke(client, lease, signal).catch(() => {}),
+    ])
+  }
   return {
     id,
     fencingToken: createRevision,
     renew: (options = {}) => send(scope, options, renew),
-    release: (options = {}) => send(scope, options, ({ signal }) => revoke(client, lease, signal)),
+    release: (options = {}) => send(scope, options, release),
   }
 }
 

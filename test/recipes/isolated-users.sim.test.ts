@@ -51,6 +51,14 @@ test('locks, permits, tokens, results, settings and messages pass between users'
   expect(new Set(await callFromBoth((app) => app.topic('x').publish(1))).size).toBe(6)
 })
 
+test("a user renews and releases another user's hold", async () => {
+  const { id } = await sim.settle(a.hold('x', { shared, ttlSeconds: 600 }))
+  const hold = (await sim.settle(b.findHold('x', id, { shared })))!
+  await sim.settle(hold.renew())
+  await sim.settle(hold.release())
+  expect((await sim.settle(b.lock('x', { shared, waitMs: 0 }))).held).toBe(true)
+})
+
 test("an operator's higher limit wakes the waiter of another user", async () => {
   await sim.settle(a.semaphore('x', { shared, limit: 1 }).acquire())
   const waiting = b.semaphore('x', { shared, limit: 1 }).acquire()
