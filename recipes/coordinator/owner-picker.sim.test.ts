@@ -84,6 +84,10 @@ test('finds the owner under another name, whatever its status, and shows no furt
       url: 'http://10.0.0.7:80',
     },
   })
+  await sim.settle(registration.close())
+  await sim.run(60_000)
+  const { message } = await sim.failure(web.resolve('outbox', { shard }))
+  expect(message).toContain('ms: no instance is registered, so no owner has an address')
   const { key } = await sim.settle(app.register({ ...AT, port: 81 }))
   expect((await sim.settle(app.client.kv.get(key)))!.text()).not.toContain('provider')
 })

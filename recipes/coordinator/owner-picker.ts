@@ -147,7 +147,7 @@ export class OwnerPicker {
     const isMoving = (why: string) =>
       because(`the shard is moving, and ${why}. See \`conclave shards\`.`)
     if (!view.shards.has(name) && service.size === 0)
-      return because('the shard is unknown, and no instance is registered. Check the names.')
+      return because('no instance is registered, so no owner has an address. Check the name.')
     if (!view.shards.has(name))
       return because('the shard is unknown. Check the names, or add() it.')
     if (owner === undefined) return isMoving('has no owner')
