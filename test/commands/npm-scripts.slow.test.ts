@@ -17,7 +17,7 @@ function run(program: string, argv: readonly string[]): Promise<CommandResult> {
   return new Promise((done) => {
     execFile(
       process.execPath,
-      [resolve('dist/test', program, 'main.js'), ...argv],
+      [resolve(program === 'bench' ? 'dist' : 'dist/test', program, 'main.js'), ...argv],
       { timeout: 30_000 },
       (error, stdout, stderr) => done({ code: error === null ? 0 : error.code, stdout, stderr }),
     )
