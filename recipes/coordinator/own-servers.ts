@@ -1,6 +1,7 @@
 /** Shuts down the servers of this process when its coordinator closes. */
 
 import type { Keyspace } from '../../client/index.js'
+import { runCallbackInCleanContext } from '../../client/internal.js'
 import type { CoordinatorScope } from '../core/scope/coordinator-scope.js'
 import { waitAtMost } from '../core/waiting/time-limit.js'
 import { ServerConnections } from './host/server-connections.js'
@@ -47,7 +48,7 @@ export class OwnServers {
     this.#busyCount = (this.#busyCount ?? 0) + 1
     const drain = async () => {
       try {
-        await idle()
+        await runCallbackInCleanContext(idle)
       } finally {
         this.#busyCount!--
       }

@@ -6,6 +6,7 @@ import type { Activity } from '../../client/internal.js'
 import type { Callback } from '../core/callbacks/callback.js'
 import { commit } from '../core/commits/commit.js'
 import { type LossReason, LostError, NotHeldError } from '../core/errors.js'
+import { abortForProgram } from '../core/retry/abort.js'
 import { keepWatching } from '../core/retry/read-and-watch.js'
 import { type Caller, listCallers } from '../core/scope/callers.js'
 import type { Entry, Hold } from '../core/scope/running-work.js'
@@ -126,7 +127,7 @@ export class KeyOwnership implements Hold {
   interrupt(): void {
     const error = this.createLostError('closed')
     if (this.#controller !== undefined) this.#interruptTakers(error)
-    this.#getController().abort(error)
+    abortForProgram(this.#getController(), error)
     // A read lock that a callback has returned keeps that callback's signal.
     for (const callback of this.#callbacks) callback.abort('closing', error)
   }
@@ -226,7 +227,7 @@ export class KeyOwnership implements Hold {
     const keeping = this.#callbacks.find(({ keepsWork }) => keepsWork)
     if (keeping) keeping.onForfeit(report)
     else if (!this.localLock.waitingKey?.isWithdrawn) report()
-    this.#controller?.abort(error)
+    abortForProgram(this.#controller, error)
     for (const callback of this.#callbacks) callback.abort('lost', error)
   }
 

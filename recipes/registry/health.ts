@@ -26,6 +26,7 @@ import {
   type OptionTable,
   omitUndefined,
   readProperty,
+  runCallbackInCleanContext,
   runInCleanContext,
   sleep,
 } from '../../client/internal.js'
@@ -325,7 +326,7 @@ class HealthChecker implements RunningHealthChecks {
     const { signal } = controller
     const { timeoutMs } = this.#rules
     const result = Promise.resolve()
-      .then(() => this.#check(instance, signal))
+      .then(() => runCallbackInCleanContext(() => this.#check(instance, signal)))
       .then(findProblem)
       .catch((error) => formatFailure(recordFailure(error)))
     const timeout = sleep(this.#client.clock, timeoutMs, signal).then(

@@ -3,7 +3,16 @@
 import { readFileSync } from 'node:fs'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { SpanStatusCode } from '@opentelemetry/api'
-import { Cron, Election, MultiLock, Mutex, Queue, RWLock, Semaphore } from '../../recipes/index.js'
+import {
+  Cron,
+  Election,
+  MultiLock,
+  Mutex,
+  Queue,
+  RWLock,
+  Semaphore,
+  Session,
+} from '../../recipes/index.js'
 import { recordTelemetry } from '../support/client/recorded-telemetry.js'
 import { RECIPE_RULES } from '../support/deploy/monitoring-files.js'
 import { CoordinatorSimulation } from '../support/simulated-cluster/coordinator-simulation.js'
@@ -138,6 +147,34 @@ test.each(['leader', 'shard'])(
     expect(recorded(`${kind}.term.duration`)).toEqual(['4 released'])
   },
 )
+
+test("the program's calls have spans in its checks, hooks and listeners of signals", async () => {
+  const { app, worker } = sim.createInstance('a')
+  const put = (name: string) =>
+    telemetry.tracer.startActiveSpan(name, (span) =>
+      app.client.kv.put(name, '').finally(() => span.end()),
+    )
+  const listen = (name: string, signal: AbortSignal) =>
+    signal.addEventListener('abort', () => void put(name))
+  const hooks = { health: () => put('health'), idle: () => put('idle') }
+  await sim.settle(app.register({ address: '10.0.0.1', port: 80, ...hooks }))
+  await sim.settle(app.shards('set').add(['a']))
+  app.shards('set').run(({ signal }) => listen('shard', signal))
+  app.lead('leader', ({ signal }) => listen('leader', signal))
+  const [lock, session] = await sim.settle(
+    Promise.all([app.lock('lock'), Session.create(worker.client)]),
+  )
+  listen('lock', lock.signal)
+  listen('session', session.signal)
+  await sim.settle(worker.client.kv.delete(lock.key))
+  await sim.settle(worker.client.lease.revoke(session.id))
+  await sim.run(20_000)
+  await sim.settle(app.close())
+  const parents = new Set(telemetry.spans('KV/Put').map((span) => span.parentSpanContext?.spanId))
+  const lacksChild = (name: string) =>
+    !parents.has(telemetry.spans(name).at(-1)!.spanContext().spanId)
+  expect(['health', 'idle', 'shard', 'leader', 'lock', 'session'].filter(lacksChild)).toEqual([])
+})
 
 test('the term of a shard shows a failure and a loss', async () => {
   const { app, worker } = sim.createInstance('a')

@@ -31,6 +31,7 @@ import { commit } from '../../core/commits/commit.js'
 import { hasCode, type LossReason, LostError, NotHeldError } from '../../core/errors.js'
 import { type Failure, formatFailure } from '../../core/failure-record.js'
 import { FailureReporter } from '../../core/failure-reporter.js'
+import { abortForProgram } from '../../core/retry/abort.js'
 import type { Hold } from '../../core/scope/running-work.js'
 import type { Work } from '../../core/session/retained-keys.js'
 import { createCancelledError, createStopError } from '../errors.js'
@@ -391,7 +392,7 @@ export class ItemClaim implements Hold {
   #abort(error: ConclaveError): void {
     this.#abortError ??= error
     this.callback?.abort(error instanceof LostError ? 'lost' : 'cancelled', error)
-    this.#controller?.abort(error)
+    abortForProgram(this.#controller, error)
   }
 
   #end(isInterrupted: boolean): void {
