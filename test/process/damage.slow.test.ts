@@ -135,7 +135,8 @@ beforeAll(async () => {
   })
   member = cluster.members[0]!
   file = join(member.dataDir, 'member', 'db')
-  const client = connectTo(member)
+  // The lease of a pipeline would be among the expected ones, and ends at some later time.
+  const client = connectPatiently({ endpoints: member.endpoint, pipeline: 'off' })
   await fill(client, new SeededRandom(1))
   await client.maintenance.defragment(member.endpoint)
   await change(client)
