@@ -44,6 +44,8 @@ async function fillStore(): Promise<void> {
   run = await cron.trigger('report')
   await waitFor('the run', async () => (await cron.history('report')).length > 0)
   await new Promise((resolve) => shop.lead('boss', () => resolve(true)))
+  await shop.shards('tenants').add(['acme'])
+  await new Promise((resolve) => shop.shards('tenants').run(resolve))
   const lock = await shop.lock('ledger')
   await shop.semaphore('slots', { limit: 2 }).using(() => {})
   await writer.kv.put('key', '1')
@@ -156,6 +158,9 @@ const CALLS: readonly (() => Promise<unknown>)[] = [
   () => getInspector().lock('shop/ledger'),
   () => getInspector().leaders(),
   () => getInspector().leader('shop/boss'),
+  () => getInspector().shardSets(),
+  () => getInspector().shards('shop/tenants'),
+  () => app.shards('tenants').list(),
   () => getInspector().services(),
   () => getInspector().instances('shop'),
   () => getInspector().cronGroups(),
@@ -186,6 +191,7 @@ test.each([
   ...['get key', 'get --prefix conclave', 'du', 'lease list', 'member list'],
   ...['endpoint status', 'endpoint hashkv', 'auth status', 'user list'],
   ...['user get ann', 'role list', 'role get staff', 'locks', 'locks shop/ledger', 'leaders'],
+  ...['shards', 'shards shop/tenants'],
   ...['services', 'services shop', 'cron ls', 'cron history shop/report', 'queue ls'],
   ...['peek', 'dead', 'done', 'groups', 'stats'].map((verb) => `queue ${verb} mails`),
   'queue get mails held',
@@ -209,6 +215,7 @@ test.each(Object.entries(QUERIES))('the query %s of the dashboard', async (query
     runs: 'shop/report',
     run: 'shop/report',
     queue: 'mails',
+    shards: 'shop/tenants',
     instances: 'shop',
     lease: leases[0]!.toString(16),
   }
