@@ -39,10 +39,9 @@ describe.each(servers)('on %s', (_, program) => {
       instance,
       prefix,
       client,
-      closeTimeoutMs: 2_000,
       ...options,
     })
-    cleanups.push(() => app.close())
+    cleanups.push(() => app.close({ timeoutMs: 2_000 }))
     return app
   }
 
