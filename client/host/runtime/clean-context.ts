@@ -15,7 +15,8 @@ root.emitDestroy()
 
 const createScope = () => new AsyncResource(TYPE)
 const background = shareWithCopies('background', new AsyncLocalStorage<true>())
-const backgroundRoot = root.runInAsyncScope(() => background.run(true, createScope)).emitDestroy()
+const backgroundRoot = root.runInAsyncScope(() => background.run(true, createScope))
+backgroundRoot.emitDestroy()
 
 /**
  * Calls our own background work where every `AsyncLocalStorage` of the program is empty, and so outside
