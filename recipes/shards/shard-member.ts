@@ -17,13 +17,12 @@
 import { compare, type Op, op, type Timer } from '../../client/index.js'
 import { sleep, type WaitingKey } from '../../client/internal.js'
 import { commit } from '../core/commits/commit.js'
-import { nestOps } from '../core/commits/nest-ops.js'
 import type { Session } from '../core/session/session.js'
 import { chooseFree, computeQuotas, listSurpluses } from './quotas.js'
 import { OwnedShard, type TermDependencies } from './shard-term.js'
 import type { ShardView } from './shard-view.js'
 
-/** Upper bound on the shards in one transaction. The longest names then stay within 1.5 MiB. */
+/** Upper bound on the shards in one transaction, for which etcd allows 128 operations and 1.5 MiB. */
 const BATCH_SIZE = 100
 /** How long a surplus must last before shards move, in milliseconds. A burst of changes causes one move. */
 const SETTLE_MS = 100
@@ -82,7 +81,7 @@ export class ShardMember {
         const send = () =>
           client
             .txn()
-            .then(...nestOps(this.#listWrites()))
+            .then(...this.#listWrites())
             .commit({ signal })
         const { revision } = await commit(session, send, { session })
         await this.#view.cache.waitFor(revision, { signal })

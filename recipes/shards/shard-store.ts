@@ -6,7 +6,7 @@
  */
 
 import { compare, type Keyspace, op } from '../../client/index.js'
-import { describeValue, invalidArgument, KeyedLock } from '../../client/internal.js'
+import { describeValue, invalidArgument, withKeyedLock } from '../../client/internal.js'
 import { commit } from '../core/commits/commit.js'
 import { withOutcomeUnknown } from '../core/errors.js'
 import { limitCall, type WaitOptions } from '../core/waiting/limits.js'
@@ -59,20 +59,18 @@ export async function changeShards(
     )
   const unique = [...new Set(names)]
   for (const name of unique) checkShardName(name)
-  const lock = new KeyedLock(client, 'exclusive')
   let hasWritten = false
+  const writeAll = async (batches: Batches) => {
+    if (change === 'add' && unique.length > BATCH_SIZE) await batches.checkRoom(unique)
+    for (let from = 0; from < unique.length; from += BATCH_SIZE)
+      if (await batches.write(change, unique.slice(from, from + BATCH_SIZE))) hasWritten = true
+  }
   try {
-    await runWait(client, toSubject(path), limitCall(client, options), async (waiting) => {
-      if (!lock.tryAcquire(path)) await lock.acquire(path, waiting)
-      const batches = new Batches(waiting, path)
-      if (change === 'add' && unique.length > BATCH_SIZE) await batches.checkRoom(unique)
-      for (let from = 0; from < unique.length; from += BATCH_SIZE)
-        if (await batches.write(change, unique.slice(from, from + BATCH_SIZE))) hasWritten = true
-    })
+    await runWait(client, toSubject(path), limitCall(client, options), (waiting) =>
+      withKeyedLock(waiting, path, () => writeAll(new Batches(waiting, path))),
+    )
   } catch (error) {
     throw hasWritten ? withOutcomeUnknown(error) : error
-  } finally {
-    lock.release()
   }
 }
 
