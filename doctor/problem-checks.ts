@@ -17,6 +17,9 @@ const FAILURES_MIN = 3
 const START_MS_MAX = 45_000
 const REFUSED = 'Fix the cause. The instance keeps trying.'
 const FIX_CHECK = 'Fix what the check reports. The instance gets no requests until it passes.'
+/** The remedy for a shard that no instance of its set takes. */
+export const RESTART_SMALLEST =
+  "Find the instance with too small a share in 'conclave shards <set>', and restart it."
 
 /** The severity, the problem and the remedy for each kind. */
 const TEXTS: Record<Problem['kind'], readonly [Finding['severity'], string, string]> = {
@@ -37,6 +40,7 @@ const TEXTS: Record<Problem['kind'], readonly [Finding['severity'], string, stri
     'Restart its instance, and make the callback obey its signal.',
   ],
   shards: ['error', SHARD_PROBLEMS.shards, REFUSED],
+  unowned: ['error', SHARD_PROBLEMS.unowned, RESTART_SMALLEST],
   jobs: ['error', 'cannot run its jobs', REFUSED],
   consumer: ['error', 'cannot consume', REFUSED],
   registration: ['error', 'cannot register', REFUSED],

@@ -8,12 +8,12 @@ import { findRevisionAt } from '../recipes/inspect/kept-history.js'
 import { Reader } from '../recipes/inspect/reader.js'
 import { replay } from '../recipes/inspect/replay.js'
 import { listStoredSets, readShardProblems, type StoredSet } from '../recipes/inspect/shards.js'
+import type { ShardProblem } from '../recipes/inspect/summaries.js'
 import { countOf } from '../recipes/inspect/wording.js'
+import { UNOWNED_MS_MAX } from '../recipes/shards/free-shards.js'
 import { ShardKeys } from '../recipes/shards/keys.js'
-import { isLasting, toVerdict } from './problem-checks.js'
+import { isLasting, RESTART_SMALLEST, toVerdict } from './problem-checks.js'
 import type { Finding } from './report.js'
-
-const UNOWNED_MS_MAX = 60_000
 
 /** Checks one page of sets. @throws {ConclaveError} */
 export async function checkShards(
@@ -25,9 +25,10 @@ export async function checkShards(
   const reader = new Reader(client, prefix, page)
   const { items, next } = await listStoredSets(reader, { after, limit })
   const findings: Finding[] = []
-  for (const [path, all] of after === undefined ? await readShardProblems(reader) : []) {
+  const problems = await readShardProblems(reader)
+  for (const [path, all] of after === undefined ? problems : []) {
     const subject = spellPath(path.slice(reader.coordinatorKeys.shards.length + 1))
-    const lasting = all.filter((one) => isLasting(one, nowMs))
+    const lasting = all.filter((one) => one.kind !== 'unowned' && isLasting(one, nowMs))
     for (const same of Map.groupBy(lasting, ({ kind }) => kind).values()) {
       const what = listNames(
         same.map(({ shard }) => shard ?? subject),
@@ -37,7 +38,7 @@ export async function checkShards(
     }
   }
   for (const set of items) {
-    const unowned = await listUnowned(reader, set, nowMs - UNOWNED_MS_MAX)
+    const unowned = await listUnowned(reader, set, nowMs - UNOWNED_MS_MAX, problems.get(set.path))
     if (unowned.length === 0) continue
     const isRun = set.members.size > 0
     findings.push({
@@ -47,7 +48,7 @@ export async function checkShards(
       problem: `${countOf(unowned.length, 'shard')} without an owner`,
       detail: `No instance ${isRun ? 'has taken' : 'runs the set, which has'} ${listNames(unowned)}.`,
       remedy: isRun
-        ? "Find the instance with too small a share in 'conclave shards <set>', and restart it."
+        ? RESTART_SMALLEST
         : 'Start the service. If the shards are obsolete, remove() them.',
     })
   }
@@ -55,7 +56,12 @@ export async function checkShards(
 }
 
 /** Returns the shards that have had no owner since a time. */
-async function listUnowned(reader: Reader, set: StoredSet, sinceMs: number): Promise<string[]> {
+async function listUnowned(
+  reader: Reader,
+  set: StoredSet,
+  sinceMs: number,
+  problems: readonly ShardProblem[] = [],
+): Promise<string[]> {
   const free = [...set.shards].filter(([shard]) => !set.owners.has(shard))
   if (free.length === 0) return []
   const keys = new ShardKeys(set.path)
@@ -71,8 +77,11 @@ async function listUnowned(reader: Reader, set: StoredSet, sinceMs: number): Pro
     },
   )
   if (from === undefined) {
-    // Without a history, the stored times decide. A member reports why it takes no shards.
-    if (set.members.size > 0 || Number(left?.text()) > sinceMs) return []
+    // Without a history, the members keep the time. One overdue shard stands for all free ones.
+    const isOverdue = ({ kind, shard }: ShardProblem) =>
+      kind === 'unowned' && free.some(([one]) => one === shard)
+    if (set.members.size > 0) return problems.some(isOverdue) ? free.map(([shard]) => shard) : []
+    if (Number(left?.text()) > sinceMs) return []
     return free.filter(([, kv]) => Number(kv.text()) <= sinceMs).map(([shard]) => shard)
   }
   const unowned = new Set(free.filter(([, kv]) => kv.createRevision <= from).map(([one]) => one))

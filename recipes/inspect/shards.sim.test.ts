@@ -93,6 +93,33 @@ describe.each([true, false])('with times of revisions: %s', (hasTimes) => {
     expect(await doctor()).toEqual([expect.stringMatching(/^orders.tenants: 3 shards without/)])
   })
 
+  test.each(['added', 'left by a crash', 'left by a closing'])(
+    'a shard that is %s shows after a minute if the instance for it takes nothing',
+    async (how) => {
+      const other = how === 'added' ? undefined : start('other')
+      if (other) await sim.settle(tenants.add(['acme']))
+      await sim.run(1_000)
+      const { client } = start('stuck').worker
+      await sim.run(100_000)
+      const stuck = jest.spyOn(client, 'txn').mockImplementation(() => {
+        throw new ConclaveError('unavailable', 'no response')
+      })
+      if (other === undefined) await sim.settle(tenants.add(['acme']))
+      else if (how === 'left by a crash') sim.kill(other.worker)
+      else await sim.settle(other.app.close())
+      await sim.run(55_000)
+      expect(await doctor()).toEqual([])
+      await sim.run(20_000)
+      expect(await doctor()).toEqual([
+        "orders/tenants: 1 shard without an owner. No instance has taken 'acme'.",
+      ])
+      stuck.mockRestore()
+      await sim.run(20_000)
+      expect(await doctor()).toEqual([])
+      expect((await sim.settle(inspector.shards('tenants'))).set.problems).toEqual([])
+    },
+  )
+
   test('a shard that moves often is no finding, though it is free at each look', async () => {
     await sim.settle(tenants.add(['acme']))
     for (let i = 0; i < 8; i++) {

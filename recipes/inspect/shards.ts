@@ -62,7 +62,7 @@ export async function readShardProblems({ client, prefix, request, pastRevision 
   const reader = new Reader(client, prefix, { ...request, revision: pastRevision })
   const all = new Map<string, ShardProblem[]>()
   for (const { kind, name, service: _, ...failing } of await readProblems(reader)) {
-    if (kind !== 'shard' && kind !== 'handover' && kind !== 'shards') continue
+    if (kind !== 'shard' && kind !== 'handover' && kind !== 'shards' && kind !== 'unowned') continue
     const path = toSetPath(reader, name)
     const shard = name === path ? undefined : decodeName(name.slice(path.length + 1))
     all.set(path, [...(all.get(path) ?? []), { kind, shard, ...failing }])

@@ -86,9 +86,12 @@ export interface ShardSetSummary extends Pick<LockSummary, 'name' | 'path'> {
   readonly problems: readonly ShardProblem[]
 }
 
-/** A callback throws (`shard`) or does not stop (`handover`), or the cluster refuses an instance (`shards`). */
+/**
+ * A callback throws (`shard`) or does not stop (`handover`), the cluster refuses an instance (`shards`),
+ * or no instance has taken a shard for a minute (`unowned`).
+ */
 export interface ShardProblem extends FailingWork {
-  readonly kind: 'shard' | 'handover' | 'shards'
+  readonly kind: 'shard' | 'handover' | 'shards' | 'unowned'
   /** Undefined for a problem of the whole set. */
   readonly shard: string | undefined
 }

@@ -87,6 +87,7 @@ export const SHARD_PROBLEMS = {
   shard: 'failing',
   handover: 'does not stop',
   shards: 'cannot take shards',
+  unowned: 'without an owner',
 } as const
 
 /** Formats the smallest and the largest share of a set, such as `3 to 4`. Empty without instances. */

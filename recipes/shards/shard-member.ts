@@ -18,6 +18,7 @@ import { compare, type Op, op, type Timer } from '../../client/index.js'
 import { sleep, type WaitingKey } from '../../client/internal.js'
 import { commit } from '../core/commits/commit.js'
 import type { Session } from '../core/session/session.js'
+import { FreeShards } from './free-shards.js'
 import { chooseFree, computeQuotas, listSurpluses } from './quotas.js'
 import { OwnedShard, type TermDependencies } from './shard-term.js'
 import type { ShardView } from './shard-view.js'
@@ -40,6 +41,7 @@ export class ShardMember {
   readonly #deps: TermDependencies
   readonly #view: ShardView
   readonly #formerLease: bigint | undefined
+  readonly #free: FreeShards
   readonly #ended = new Set<OwnedShard>()
   #changed = Promise.withResolvers<void>()
   #waveTimer: Timer | undefined
@@ -52,10 +54,12 @@ export class ShardMember {
     this.#deps = deps
     this.#view = view
     this.#formerLease = formerLease
+    this.#free = new FreeShards(deps.scope, view.free)
     this.#markWaiting()
     session.onLost((error) => {
       this.#waitingKey?.end()
       this.#waveTimer?.cancel()
+      this.#free.close()
       for (const owned of this.owned.values()) owned.lose(error.reason, error)
       this.#changed.resolve()
     })
@@ -91,9 +95,10 @@ export class ShardMember {
   }
 
   /** Starts and stops terms. Call it with the changed shards, once the copy has a whole revision. */
-  update(shards: Iterable<string>): void {
+  update(shards: ReadonlySet<string>): void {
     if (!this.session.alive) return
     for (const shard of shards) this.#updateShard(shard)
+    this.#free.update(shards)
     if (this.#waveTimer === undefined && !this.#isLeaving) this.#planMove()
     this.#changed.resolve()
   }
@@ -103,6 +108,7 @@ export class ShardMember {
     const size = toWaveSize(this.owned.size, Math.floor(spreadMs / WAVES.intervalMs) + 1)
     this.#isLeaving = true
     this.#waveTimer?.cancel()
+    this.#free.close()
     this.#changed.resolve()
     while (this.#giveUp(size)) await sleep(this.session.client.clock, WAVES.intervalMs)
   }

@@ -11,6 +11,7 @@ import { type Failure, recordFailure } from '../failure-record.js'
  * | `shard` | a shard's callback throws |
  * | `handover` | a shard's callback does not stop, so the shard cannot move or start again |
  * | `shards` | the cluster refuses to let an instance take shards |
+ * | `unowned` | no instance has taken a shard for a minute |
  * | `jobs`, `consumer`, `registration` | the cluster refuses it |
  * | `health`, `starting` | a registration fails its health check, or has never passed it |
  * | `config` | the stored value is invalid, or the cluster refuses to read it |
@@ -18,7 +19,7 @@ import { type Failure, recordFailure } from '../failure-record.js'
  */
 export const PROBLEM_KINDS = [
   ...(['leader', 'election', 'jobs', 'consumer'] as const),
-  ...(['shard', 'handover', 'shards'] as const),
+  ...(['shard', 'handover', 'shards', 'unowned'] as const),
   ...(['registration', 'health', 'starting', 'config', 'subscription'] as const),
 ]
 
