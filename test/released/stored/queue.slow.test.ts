@@ -80,7 +80,10 @@ describeReleased('a queue', () => {
     )
     const expected = [high!, middle!, 'running', low!, grouped].flat()
     expect(await take(queue, expected.length)).toEqual(expected)
-    expect(await queue.get('delayed')).toMatchObject({ state: 'delayed' })
+    const delayed = await queue.get('delayed')
+    expect(delayed).toMatchObject({ state: 'delayed' })
+    // The files of 0.1 have its longest delay, a week, and loadMember has set the clock back.
+    expect(delayed!.dueMs).toBeGreaterThan(Date.now() + 6 * 86_400_000)
     await queue.changeDelay('delayed', 0)
     await queue.dead.requeue('dead')
     expect(await take(queue, 2)).toEqual(['delayed', 'dead'])
