@@ -1,6 +1,8 @@
 /** With `failOpen`, each process enforces a limit by itself while the cluster is down. */
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
+import type { TxnRequest } from '../../client/wire/generated/rpc.js'
+import fc from '../../test/support/fast-check.js'
 import {
   CoordinatorSimulation,
   type ServiceInstance,
@@ -59,6 +61,34 @@ describe.each(Object.entries(FORMS))('%s', (_, take) => {
     const b = sim.createInstance('b')
     expect([await count(b.app, 'after', 2), await count(a.app, 'after', 5)]).toEqual([2, 1])
   })
+})
+
+test.each([
+  ['bucket', { limit: 100, intervalMs: 60_000, burst: 100 }],
+  ['window', { limit: 100, intervalMs: 60_000 }],
+])('a lone process gets from a %s on a full store what it gets on a healthy one', (_, rate) => {
+  // No sum of these ends just as a permit comes back.
+  const step = fc.record({ waitMs: fc.constantFrom(1_837, 12_637, 30_637), share: fc.nat(10) })
+  const steps = fc.array(step, { minLength: 8, maxLength: 8 })
+  let run = 0
+  const property = fc.property(steps, async (steps) => {
+    const [full, healthy] = [sim.createInstance(`f${++run}`), sim.createInstance(`h${run}`)]
+    const limiters = [full, healthy].map(({ app }) =>
+      app.limiter(app.instance, { ...rate, failOpen: true }),
+    )
+    const take = (permits: number) =>
+      sim.settle(Promise.all(limiters.map((one) => one.tryAcquire({ permits }))))
+    await take(100)
+    const isWrite = (txn: object) => (txn as Partial<TxnRequest>).compare?.[0] !== undefined
+    for (let i = 0; i < 50; i++) void full.worker.injectFault('Txn', 'refused', isWrite)
+    for (const { waitMs, share } of steps) {
+      await sim.run(waitMs)
+      await sim.settle(Promise.all(limiters.map((one) => one.available())))
+      const [actual, expected] = await take(1 + share * 7)
+      expect(actual).toBe(expected)
+    }
+  })
+  return fc.assert(property, { numRuns: 10, endOnFailure: true })
 })
 
 test('memory keeps the last 20,000 visitors', async () => {

@@ -13,6 +13,8 @@ const FAILED_SEEDS = [
   16_280_132,
   // A read that overlapped a withdrawal made the process forget that withdrawal in an outage.
   10_250_300,
+  // On a full store, a read made the shared and the own permits of a bucket refill side by side.
+  20_193_810,
 ]
 
 test.each([...FAILED_SEEDS, ...listSeeds(40, 200)])('the plan of seed %d', (seed) =>

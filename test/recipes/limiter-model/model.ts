@@ -85,6 +85,9 @@ export class LimiterModel {
         if (one.isLocal) this.#check(one, known, local, local)
         else this.#check(one, before, shared, outcomes)
       process.own = add(process.own, toUsed(local, local))
+      // Its permits refill after these, even if another process resets the bucket.
+      if (this.#settings.form === 'bucket' && local.length > 0)
+        process.own = add(process.own, { certain: [], possible })
       if (asked.some((one) => one.answer !== 'failed'))
         this.#look(process, {
           ...this.#shared,
@@ -94,10 +97,12 @@ export class LimiterModel {
   }
 
   #look(process: ProcessModel, seen: Used): void {
+    const isNews =
+      seen.certain.at(-1) !== process.seen.certain.at(-1) || this.override !== process.seenOverride
+    // A bucket does not show when it has changed, so it has refilled beside the process's own.
+    if (this.#settings.form === 'bucket' && isNews) process.own = { ...process.own, certain: [] }
     process.seen = seen
     process.seenOverride = this.override
-    // The shared bucket and its own have refilled side by side.
-    if (this.#settings.form === 'bucket') process.own = { ...process.own, certain: [] }
   }
 
   /** @param peers use the same count. @param rivals may have used it. */
@@ -152,5 +157,8 @@ function toUsed(calls: readonly Outcome[], all: readonly Outcome[]): Used {
 }
 
 function add(a: Used, b: Used): Used {
-  return { certain: [...a.certain, ...b.certain], possible: [...a.possible, ...b.possible] }
+  return {
+    certain: [...a.certain, ...b.certain],
+    possible: [...new Set([...a.possible, ...b.possible])],
+  }
 }

@@ -64,7 +64,8 @@ class PlanRun {
     const isHealthy = all.every(({ trouble }) => trouble === undefined)
     const mayChange = form !== 'throttler' && isHealthy
     // A bucket holds no more than the lowest `burst` in use, so all processes raise it together.
-    const raised = form === 'bucket' ? Math.max(limit, model.getLimit(process.model, false)) : limit
+    const raised =
+      form === 'bucket' ? Math.max(limit, process.model.limit, model.override ?? 0) : limit
     switch (kind) {
       case 'calls': {
         const isAnyLossy = calls.some(({ losesResponse }) => losesResponse)
