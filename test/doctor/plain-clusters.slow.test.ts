@@ -165,7 +165,13 @@ test('does not call members down that only this machine cannot reach', async () 
   })
   await cluster.members[2]!.end()
   await cluster.leader()
-  expect((await doctor(endpoints.slice(0, 1))).found).toEqual(['error members m3', NO_USERS])
+  // While m1 tries to connect again, it counts m3 as connected for up to two seconds.
+  let found: string[] = []
+  await waitFor('a finding about m3', async () => {
+    found = (await doctor(endpoints.slice(0, 1))).found
+    return found.length > 1
+  })
+  expect(found).toEqual(['error members m3', NO_USERS])
 })
 
 test('names conclave grpc-proxy as a proxy', async () => {
