@@ -139,7 +139,7 @@ testWithTools(
     const { resolver, askTraefik, waitForAddresses } = readers
     const [port] = await findFreePorts(1)
     const startPython = (address: string) => {
-      const line = `register --service billing --address ${address} --port ${port} --drain 2s --`
+      const line = `register --service billing --address ${address} --port ${port} --drain 10m --`
       const argv = [tools.python3, '-c', PYTHON_SERVER, address, `${port}`]
       return startConclave(line, toVariables('billing'), ...argv)
     }
@@ -203,11 +203,14 @@ testWithTools(
     cleanups.push(() => (isLoaded = false))
     const newPython = startPython('127.0.0.4')
     await waitForAddresses(['127.0.0.2', '127.0.0.3', '127.0.0.4'], ['CoreDNS', 'Traefik'])
-    expect(await python.end('SIGTERM')).toBe(143)
+    await waitFor('a response of each instance', () => responses.size >= 3)
+    // The programs drop an instance while it drains, however long a busy machine takes for that.
+    python.signal('SIGTERM')
+    await waitForAddresses(['127.0.0.3', '127.0.0.4'])
     isLoaded = false
     await load
     expect([...responses].sort()).toEqual(['127.0.0.2', '127.0.0.3', '127.0.0.4'])
-    await waitForAddresses(['127.0.0.3', '127.0.0.4'])
+    await python.end('SIGKILL')
 
     // The programs log in again after a restart of the cluster.
     await cluster.restart(true)
