@@ -68,6 +68,16 @@ test('a Coordinator finds the program, which gets the signal and sets the exit c
   await waitForStatus('')
 })
 
+test('the drain ends by itself, and a program that SIGTERM kills gives the code 143', async () => {
+  const [port] = await findFreePorts(1)
+  const server = `require('node:net').createServer().listen(${port}, '127.0.0.1')`
+  const flags = `--service x --port ${port} --drain 2s --`
+  const wrapper = register(flags, {}, process.execPath, '-e', server)
+  await waitForStatus('up')
+  expect(await wrapper.end('SIGTERM')).toBe(143)
+  await waitForStatus('')
+})
+
 test('during the drain, only SIGHUP reaches the program, and a later signal kills it', async () => {
   const wrapper = await registerServer('--service x --drain 10m')
   await waitForStatus('up')
