@@ -4,9 +4,9 @@
  */
 
 import { pathToFileURL } from 'node:url'
-import { afterEach, describe, expect, test } from '@jest/globals'
+import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import { SeedProcess, type SeedProcessOptions, StartError } from './seed-process.js'
-import { STUB_SEEDS } from './stub-seeds.js'
+import { STUB_SEEDS, STUB_START } from './stub-seeds.js'
 
 const program = pathToFileURL('dist/test/sim/command/stub-worker.js')
 const started: SeedProcess[] = []
@@ -18,6 +18,7 @@ function startStub(options: SeedProcessOptions = {}): SeedProcess {
 }
 
 afterEach(() => {
+  jest.useRealTimers()
   for (const stub of started.splice(0)) stub.kill()
 })
 
@@ -99,5 +100,20 @@ describe('a worker process', () => {
     const run = stub.run({ subject: { seed: 1 } })
     await expect(run).rejects.toThrow(StartError)
     await expect(run).rejects.toThrow(/failed to start: [\s\S]*no-such-program/)
+  })
+
+  test('may wait for a core for any time while it starts', async () => {
+    jest.useFakeTimers()
+    const rule = ruleOf(startStub(), STUB_SEEDS.breaks)
+    jest.runAllTimers()
+    expect(await rule).toBe('stale-read')
+  })
+
+  test.each([
+    ['hangs', /failed to start: .* 1 s of CPU time/],
+    ['deadlocks', /failed to start: .*unsettled top-level await/],
+  ])('that %s while it starts causes an error', async (start, message) => {
+    const stub = startStub({ env: { [STUB_START]: start } })
+    await expect(stub.run({ subject: { seed: 1 } })).rejects.toThrow(message)
   })
 })

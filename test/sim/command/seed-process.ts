@@ -26,8 +26,6 @@ export interface SeedProcessOptions {
 }
 
 const MEMORY_BYTES_MAX = 1.5 * 2 ** 30
-/** Timeout for the start of a process. */
-const START_TIMEOUT_MS = 60_000
 /** Maximum length of the stderr output that is kept. */
 const STDERR_CHARS_MAX = 2_000
 const WORKER = new URL('./worker.js', import.meta.url)
@@ -74,10 +72,10 @@ export class SeedProcess {
     this.#child?.kill('SIGKILL')
   }
 
-  /** Starts a process and waits until it is ready. */
+  /** Starts a process and waits until it is ready. Its watchdog limits the start, in CPU time. */
   async #start(): Promise<void> {
     this.#child = this.#fork()
-    const response = await this.#waitForResponse(this.#child, START_TIMEOUT_MS)
+    const response = await this.#waitForResponse(this.#child)
     if (typeof response === 'string' && !this.#isKilled)
       throw new StartError(`The worker process failed to start: ${this.#getErrorOutput()}`)
   }
@@ -93,17 +91,14 @@ export class SeedProcess {
     return this.#waitForResponse(child)
   }
 
-  #waitForResponse(child: ChildProcess, timeoutMs?: number): Promise<WorkerResponse | 'died'> {
+  #waitForResponse(child: ChildProcess): Promise<WorkerResponse | 'died'> {
     return new Promise((resolve) => {
       const settle = (response: WorkerResponse | 'died') => {
-        clearTimeout(timeout)
         child.off('message', settle).off('close', died)
         if (typeof response === 'string') this.#child = undefined
         resolve(response)
       }
       const died = () => settle('died')
-      const kill = () => child.kill('SIGKILL')
-      const timeout = timeoutMs === undefined ? undefined : setTimeout(kill, timeoutMs)
       child.on('message', settle).on('close', died)
     })
   }

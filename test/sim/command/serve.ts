@@ -19,7 +19,7 @@ export interface SimulationModule {
   banGlobals(): void
 }
 
-/** CPU time that one step may take. The checkers at the end of a run count as one step. */
+/** CPU time that one step may take. The start and the checkers at the end of a run are one each. */
 const STEP_CPU_MS_MAX = 300_000
 
 /**
@@ -35,7 +35,9 @@ export async function serve(
   const cpuUsage = process.cpuUsage.bind(process)
   const memoryUsage = process.memoryUsage.rss.bind(process.memoryUsage)
   const watchdog = new Watchdog(stepCpuMsMax)
+  watchdog.reset()
   const simulation = await open()
+  watchdog.suspend()
   simulation.banGlobals()
 
   // Ctrl-C signals the whole process group; the parent decides what to do.

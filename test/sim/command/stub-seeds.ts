@@ -25,3 +25,6 @@ export const STUB_SEEDS = {
  * canary had been inserted.
  */
 export const STUB_BUG_SEED = 'STUB_BUG_SEED'
+
+/** Environment variable that keeps the stub worker from starting: `hangs` or `deadlocks`. */
+export const STUB_START = 'STUB_START'

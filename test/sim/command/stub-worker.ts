@@ -8,14 +8,18 @@ import type { Plan } from '../plans/plan.js'
 import type { SimulationOptions, SimulationResult } from '../runs/run-types.js'
 import { createFailedResult } from './job.js'
 import { serve } from './serve.js'
-import { STUB_BUG_SEED, STUB_SEEDS } from './stub-seeds.js'
+import { STUB_BUG_SEED, STUB_SEEDS, STUB_START } from './stub-seeds.js'
 
 const STEP_CPU_MS_MAX = 1_000
 
 /** Number of runs in this process. Part of the log of the seed whose runs differ. */
 let runs = 0
 
-await serve(async () => ({ drawPlan, runPlan, banGlobals: () => {} }), STEP_CPU_MS_MAX)
+await serve(async () => {
+  if (process.env[STUB_START] === 'hangs') for (;;) runs++
+  if (process.env[STUB_START] === 'deadlocks') await new Promise(() => {})
+  return { drawPlan, runPlan, banGlobals: () => {} }
+}, STEP_CPU_MS_MAX)
 
 async function runPlan({ seed }: Plan, options: SimulationOptions = {}): Promise<SimulationResult> {
   runs++
