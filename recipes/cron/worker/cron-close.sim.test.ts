@@ -27,6 +27,33 @@ test('close() resolves after about 6 s if the cluster does not respond', async (
   expect(sim.now - startMs).toBeLessThanOrEqual(6_500)
 })
 
+test.each([4_000, 9_000])(
+  'each of many handlers has its time to stop, if the aborts before its own take %i ms',
+  async (busyMs) => {
+    const JOBS = 700
+    const { worker, cron } = sim.createNode('b', {}, { ttlSeconds: 60 })
+    const counts = { started: 0, aborted: 0, recorded: 0 }
+    cron.on('finished', ({ outcome }) => void (outcome === 'aborted' && counts.recorded++))
+    const countAbort = () => {
+      if (++counts.aborted !== JOBS / 2) return
+      worker.clock.block()
+      sim.members.clock.after(busyMs, () => worker.clock.unblock())
+    }
+    cron.handle('work', async ({ signal }) => {
+      counts.started++
+      await new Promise((resolve) => signal.addEventListener('abort', () => resolve(countAbort())))
+      await sim.sleep(worker, 4_500)
+      signal.throwIfAborted()
+    })
+    const put = (_: unknown, i: number) => cron.put({ name: `${i}`, handler: 'work', runInMs: 0 })
+    await sim.settle(Promise.all(Array.from({ length: JOBS }, put)))
+    await sim.settle(cron.start())
+    await sim.run(3_000)
+    const closed = cron.close({ drainMs: 0 }).then(() => ({ ...counts }))
+    expect(await sim.settle(closed)).toEqual({ started: JOBS, aborted: JOBS, recorded: JOBS })
+  },
+)
+
 test('disposing of a node closes it, and it starts no more runs', async () => {
   const calls = sim.calls.length
   await sim.settle(node.cron[Symbol.asyncDispose]())
