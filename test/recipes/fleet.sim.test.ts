@@ -18,7 +18,6 @@ const AGES = byDepth([20, 80], [1_000, 10_000])
 const MEASURED_CALLS = byDepth(20, 200)
 /** Time in which the markers of earlier calls expire, in milliseconds. A short run ends before. */
 const EXPIRY_MS = byDepth(0, 90_000)
-const AGE_TIMEOUT_MS = byDepth(120_000, 900_000)
 
 let sim: FleetSimulation
 
@@ -73,7 +72,6 @@ test.each([...sampleCases(FLEET_ROWS, 2), ...DELETING_ROWS])(
     // Periodic work, such as pruning, may fall into only one of the measurements.
     expect(visits[1]).toBeLessThanOrEqual(1.1 * visits[0]! + 1)
   },
-  AGE_TIMEOUT_MS,
 )
 
 test('every recipe has a row', () => {

@@ -5,6 +5,7 @@ import { runInContext } from 'node:vm'
 import { TestEnvironment } from 'jest-environment-node'
 import './code-cache.mjs'
 import { startCpuTime } from './cpu-time.mjs'
+import { stretchTimeLimits } from './time-limits.mjs'
 
 /**
  * Each read of a global in Jest's sandbox is a slow call into Node, unless it is declared as a
@@ -33,7 +34,8 @@ export default class LeakCheckingEnvironment extends TestEnvironment {
     this.#handlesBefore = process.getActiveResourcesInfo()
   }
 
-  handleTestEvent({ name }) {
+  handleTestEvent({ name }, state) {
+    if (name === 'run_start') stretchTimeLimits(state)
     if (['error', 'hook_failure', 'test_fn_failure'].includes(name)) this.#hasFailed = true
     if (name === 'run_finish') this.#hasFinished = true
   }

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from '@jest/globals'
 import { cleanups } from '../cleanups.js'
+import { byDepth } from '../depth.js'
 import { run } from '../tools/command-run.js'
 
 /** Of two files with this test, the second fails if they share listeners, globals or modules. */
@@ -14,6 +15,9 @@ const CHANGES_CONTEXT = `import { state } from './state.js'
     globalThis.changed = process.env.CHANGED = state.changed = 'yes'
     process.on('SIGINT', () => process.exit())
   })`
+
+const HANG = '() => new Promise(() => {})'
+const TIMED_OUT = `Exceeded timeout of ${byDepth(10, 60)} ms`
 
 /** The name of a file, its tests, and a part of its result. */
 const FILES = [
@@ -29,6 +33,9 @@ const FILES = [
     test('a', (done) => { createServer().listen(0, '127.0.0.1', done) })`,
     'left these open: TCPServerWrap',
   ],
+  ['test-limit', `describe('a', () => { test('b', ${HANG}, 10) })`, TIMED_OUT],
+  ['hook-limit', `beforeEach(${HANG}, 10); test('a', () => {})`, TIMED_OUT],
+  ['file-limit.slow', `jest.setTimeout(10); test('a', ${HANG})`, TIMED_OUT],
 ] as const
 
 test('each file gets its own result, once', async () => {
@@ -37,7 +44,7 @@ test('each file gets its own result, once', async () => {
   cleanups.push(() => rmSync(directory, { recursive: true }))
   writeFileSync(join(directory, 'state.ts'), 'export const state = {}')
   for (const [name, tests] of FILES) {
-    const source = `import { expect, test } from '@jest/globals'\n${tests}`
+    const source = `import { beforeEach, describe, expect, jest, test } from '@jest/globals'\n${tests}`
     writeFileSync(join(directory, `${name}.test.ts`), source)
   }
   const jest = {

@@ -1,8 +1,8 @@
 /**
  * Sets the time limit for each test of the project `sim`. CI runs these tests with a low priority, so
- * they get a tenth of a core until the slow tests end. In a full run, that takes an hour.
+ * they get a tenth of a core until the slow tests end.
  */
 
 import { jest } from '@jest/globals'
 
-jest.setTimeout((process.env.TEST_DEPTH === 'full' ? 120 : 20) * 60_000)
+jest.setTimeout(20 * 60_000)
