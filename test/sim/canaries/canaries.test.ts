@@ -9,7 +9,8 @@ import { fileURLToPath } from 'node:url'
 import { SourceTextModule } from 'node:vm'
 import { describe, expect, test } from '@jest/globals'
 import { CANARIES, getCanary } from './canaries.js'
-import { applyPatches, type Canary } from './canary.js'
+import type { Canary } from './canary.js'
+import { applyPatches } from './patch.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 
